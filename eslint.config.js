@@ -25,7 +25,7 @@ const noModuleState = [
   },
 ]
 const noTimeout = {
-  message: 'Use withTimeLimit(): Node 20 may garbage-collect this signal before it fires.',
+  message: 'Use withTimeLimit(): time asleep must not count towards a timeout.',
   selector: 'MemberExpression[object.name="AbortSignal"][property.name="timeout"]',
 }
 const noWallClockDeadline = {

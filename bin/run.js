@@ -1,4 +1,5 @@
 #!/usr/bin/env node
+require('./check-node.js')
 const path = require('node:path')
 const {cacheCode, cacheFolder} = require('../dist/cli/process/code-cache.cjs')
 

@@ -15,20 +15,16 @@ concurrency:
 
 jobs:
   test:
-    name: npm test (Node ${{ matrix.node }})
+    name: npm test
     runs-on: ubuntu-24.04
     timeout-minutes: 30
-    strategy:
-      fail-fast: false
-      matrix:
-        node: [20, 22, 24, 26]
     steps:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: ${{ matrix.node }}
+          node-version: 26
           cache: npm
       - run: npm ci
       - run: npm test
@@ -47,7 +43,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
           cache: npm
       - run: npm ci
       - run: npm run ${{ matrix.script }}
@@ -66,7 +62,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
           cache: npm
       - run: npm ci
       - run: sudo apt-get update && sudo apt-get install -y bzip2 xz-utils zstd
@@ -93,7 +89,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
           cache: npm
       # npm ci also builds.
       - run: npm ci
@@ -115,7 +111,7 @@ jobs:
     timeout-minutes: 30
     # The system tests use Debian's packages. They need root to start Docker and libvirt, and to create namespaces.
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       options: --privileged --init --volume /tmp
     steps:
       - uses: actions/checkout@v5

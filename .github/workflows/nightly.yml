@@ -14,7 +14,7 @@ jobs:
     name: tsc
     runs-on: ubuntu-24.04
     timeout-minutes: 30
-    container: node:24-bookworm
+    container: node:26-bookworm
     steps:
       - uses: actions/checkout@v5
         with:
@@ -32,7 +32,7 @@ jobs:
         part: [slow, system, standalone, wine, conformance, soak, load]
     # The system tests use Debian's packages. They need root to start Docker and libvirt, and to create namespaces.
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       options: --privileged --init --volume /tmp
     steps:
       - uses: actions/checkout@v5
@@ -43,7 +43,7 @@ jobs:
       - if: matrix.part == 'wine'
         name: Download Node.js for Windows
         run: |
-          curl --fail --silent --show-error --output /tmp/node.exe https://nodejs.org/dist/latest-v22.x/win-x64/node.exe
+          curl --fail --silent --show-error --output /tmp/node.exe https://nodejs.org/dist/latest-v26.x/win-x64/node.exe
           echo WINDOWS_NODE=/tmp/node.exe >>"$GITHUB_ENV"
       - run: npm run test:long -- ${{ matrix.part }}
         # A run by hand has the usual rounds. Each night searches further, with a new seed.

@@ -23,7 +23,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
           package-manager-cache: false
       - name: Check that the tag matches package.json
         run: test "$GITHUB_REF_NAME" = "v$(jq -r .version package.json)"
@@ -52,7 +52,7 @@ jobs:
     steps:
       - uses: actions/setup-node@v5
         with:
-          node-version: 24 # trusted publishing needs npm 11.5.1 or later
+          node-version: 26
           registry-url: https://registry.npmjs.org
           package-manager-cache: false
       - name: Download the package from the release

@@ -12,12 +12,8 @@ import {SCRIPT_EXTENSIONS} from './script-files.cjs'
 import {sharedChunks} from './shared-chunks.mjs'
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..')
-const pjson = JSON.parse(fs.readFileSync(path.join(root, 'package.json'), 'utf8'))
 /** Optional modules that oclif imports inside try/catch. */
 const optional = ['source-map-support', 'typescript']
-
-/** These packages have native binaries, so they cannot be bundled. */
-const native = Object.keys(pjson.optionalDependencies ?? {})
 
 /**
  * The entry points, relative to the root; dist mirrors src. The program and the simulator are bundled separately,
@@ -65,7 +61,7 @@ export async function bundle(outdir) {
     },
     bundle: true,
     define: {...defineAlways, __dirname: 'import.meta.dirname', __filename: 'import.meta.filename'},
-    external: [...optional, ...native],
+    external: optional,
     format: 'esm',
     legalComments: 'none',
     loader: Object.fromEntries(SCRIPT_EXTENSIONS.map((extension) => [extension, 'text'])),
@@ -79,7 +75,7 @@ export async function bundle(outdir) {
     platform: 'node',
     plugins: [diet.plugin, namedExports],
     splitting: true,
-    target: 'node20.19',
+    target: 'node26',
     treeShaking: true,
   }
   const program = {
@@ -134,7 +130,7 @@ function assertBundle(metafile) {
     throw new Error('undici is in the bundle.')
   }
 
-  const allowed = new Set([...builtinModules, ...optional, ...native])
+  const allowed = new Set([...builtinModules, ...optional])
   for (const [file, output] of Object.entries(metafile.outputs)) {
     for (const {external, path: target} of output.imports) {
       if (external && !target.startsWith('node:') && !allowed.has(target)) {

@@ -37,7 +37,7 @@ export async function commonJs(files) {
       platform: 'node',
       // import() becomes require(), which uses the code cache.
       supported: {'dynamic-import': false},
-      target: 'node20.19',
+      target: 'node26',
     })
     const code = toAscii(withDirectExports(transformed.code))
     fs.mkdirSync(path.dirname(file), {recursive: true})

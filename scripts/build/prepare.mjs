@@ -9,6 +9,7 @@ import {execSync} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
+import '../../bin/check-node.js'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 if (process.env.npm_config_global === 'true' && !fs.existsSync(path.join(root, 'node_modules/esbuild'))) {

@@ -29,7 +29,7 @@ export function bundledPackages({inputs}, root) {
   })
 }
 
-/** Returns the SBOM of the npm package. npm installs the optional dependencies separately, so scanners see those. */
+/** Returns the SBOM of the npm package. */
 export function sbomOf(metafile, root) {
   const libraries = bundledPackages(metafile, root).map((found) => component('library', found))
   libraries.push(...INSIDE_JQ_WASM.map(compiledComponent))

@@ -17,8 +17,8 @@ import {isBuilt} from '../build/stamp.mjs'
 import {binaryName, HOST, RUNTIMES, runtimeFor, WINDOWS} from './bun-runtime.mjs'
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..')
-/** Optional modules that are imported inside try/catch. The runtime has SQLite built in. */
-const LEFT_OUT = ['typescript', 'source-map-support', '@photostructure/sqlite']
+/** Optional modules that are imported inside try/catch. */
+const LEFT_OUT = ['typescript', 'source-map-support']
 
 /**
  * Copies dist and separates the code, because Bun finds compiled code only through `require` with a fixed name.

@@ -10,10 +10,11 @@ import {once} from 'node:events'
 import fs from 'node:fs'
 import http from 'node:http'
 import path from 'node:path'
+import {DatabaseSync} from 'node:sqlite'
 import {text} from 'node:stream/consumers'
 import {fileURLToPath} from 'node:url'
 import {stringify} from 'yaml'
-import {loadSqlite, tablesOf} from '../../src/autopilot/core/state/sqlite.ts'
+import {tablesOf} from '../../src/autopilot/core/state/sqlite.ts'
 import {at, makeFixture, ROOT, toJson, write} from './isolated.mjs'
 
 const FIXTURES = fileURLToPath(new URL('../../test/fixtures/state-databases', import.meta.url))
@@ -126,7 +127,7 @@ async function crash(program, server) {
 
 /** Copies the database without its write-ahead log, and checks that each table has a row. */
 async function saveDatabase(copy) {
-  const sqlite = new (await loadSqlite()).DatabaseSync(at('state/autopilot/autopilot.db'))
+  const sqlite = new DatabaseSync(at('state/autopilot/autopilot.db'))
   const empty = tablesOf(sqlite).filter((table) => sqlite.prepare(`select 1 from ${table}`).get() === undefined)
   if (empty.length > 0) throw new Error(`These tables have no row: ${empty.join(', ')}`)
 

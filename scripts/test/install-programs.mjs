@@ -140,7 +140,7 @@ if (!existsSync(currentDocker) && !run(`'${unpackDocker}' '${currentDocker}'`)) 
 
 const windowsNode = fileURLToPath(new URL('../../node_modules/.cache/windows-node', import.meta.url))
 if (needsWine && !process.env.WINDOWS_NODE && !existsSync(`${windowsNode}/node.exe`)) {
-  if (!installFromConda(windowsNode, '--platform', 'win-64', 'nodejs=22')) {
+  if (!installFromConda(windowsNode, '--platform', 'win-64', 'nodejs=26')) {
     process.stderr.write('Cannot install Node.js for Windows. Install micromamba, or set WINDOWS_NODE to a node.exe.\n')
     process.exitCode = 1
   }

@@ -160,10 +160,7 @@ function verification(trust: EndpointTrust): tls.ConnectionOptions {
   }
 }
 
-/**
- * Returns the SHA-256 fingerprint of the server's certificate. `getPeerX509Certificate` is not used, because in Node 20 it
- * returns the certificate only at the first call.
- */
+/** Returns the SHA-256 fingerprint of the server's certificate. */
 export function peerFingerprint(socket: tls.TLSSocket): string | undefined {
   return socket.getPeerCertificate().fingerprint256
 }

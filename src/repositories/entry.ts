@@ -150,13 +150,11 @@ export class EntryRepository {
         path: fillPath(`${base}/log`, values),
         parameters: {start: String(start), limit: String(count)},
       })
-    return (
-      read(0, 1)
-        .andThen(({total = limit}) => read(Math.max(0, total - limit), limit))
-        .map(({data}) => (Array.isArray(data) ? (data as Values[]) : []).map(({t}) => String(t)))
-        // Proxmox VE returns the line `no content` for an empty log.
-        .map((lines) => (lines.join() === 'no content' ? [] : lines))
-    )
+    return read(0, 1)
+      .andThen(({total = limit}) => read(Math.max(0, total - limit), limit))
+      .map(({data}) => (Array.isArray(data) ? (data as Values[]) : []).map(({t}) => String(t)))
+      // Proxmox VE returns the line `no content` for an empty log.
+      .map((lines) => (lines.join() === 'no content' ? [] : lines))
   }
 
   /** Adds the digest of the entry, so that the server refuses the change if another user has modified the entry since it was read. */

@@ -6,7 +6,6 @@ import {ok} from 'neverthrow'
 import sinon from 'sinon'
 import {Database} from '../../src/autopilot/core/state/database.js'
 import {HealthRecords} from '../../src/autopilot/core/state/health-records.js'
-import {loadSqlite} from '../../src/autopilot/core/state/sqlite.js'
 import {AutopilotState} from '../../src/autopilot/core/state/state.js'
 import {StorageEstimates} from '../../src/autopilot/destinations/estimate/storage.js'
 import {ClusterWatch} from '../../src/autopilot/monitoring/cluster-health.js'
@@ -41,7 +40,7 @@ describe('the dashboard with 200 services and 90 days', () => {
 
   it('reads a bounded amount of data for each page', async () => {
     const names = Array.from({length: SERVICES}, (_, index) => `service-${index}`)
-    const database = expectOk(Database.open(path.join(folder, 'autopilot.db'), await loadSqlite()))
+    const database = expectOk(Database.open(path.join(folder, 'autopilot.db')))
     const past = names.map((name, index) => ({name, responseMs: 20 + index, outages: [index], sizeBytes: 2 ** 30}))
     recordPast(database, past, Date.now(), 90)
     // An offline destination leaves the recorded backups as they are.

@@ -25,7 +25,7 @@ const SOURCE = /\.tsx?$/
 const OPTIONS = {
   format: 'cjs',
   platform: 'node',
-  target: 'node20',
+  target: 'node26',
   jsx: 'automatic',
   jsxImportSource: 'hono/jsx',
   sourcemap: 'inline',

@@ -8,7 +8,6 @@ import {actionsOf} from '../../src/autopilot/cli/actions.js'
 import type {StoredFinding} from '../../src/autopilot/core/state/catalog-records.js'
 import {Catalog} from '../../src/autopilot/core/state/catalog.js'
 import {Database} from '../../src/autopilot/core/state/database.js'
-import {loadSqlite} from '../../src/autopilot/core/state/sqlite.js'
 import {NOON, PROGRAM, RUNTIME} from '../helpers/cli/program.js'
 import {stopDaemon} from '../helpers/cli/run-process.js'
 import {expectOk} from '../helpers/result.js'
@@ -87,7 +86,7 @@ describe('actions of the dashboard', () => {
     expect((await lab.run('update', 'db')).exitCode).to.equal(0)
     expect((await lab.run('backup', 'run', 'db')).exitCode).to.equal(0)
     // The Acknowledge and Ignore actions each need an open finding.
-    const database = expectOk(Database.open(`${lab.folder.path}/state/autopilot/autopilot.db`, await loadSqlite()))
+    const database = expectOk(Database.open(`${lab.folder.path}/state/autopilot/autopilot.db`))
     const catalog = new Catalog(database, Date.now)
     const notice: StoredFinding = {
       id: 'abc123',

@@ -9,7 +9,6 @@ import {expect} from 'chai'
 import {chromium, type Browser, type BrowserContextOptions, type Page} from 'playwright-core'
 import {Catalog} from '../../src/autopilot/core/state/catalog.js'
 import {Database} from '../../src/autopilot/core/state/database.js'
-import {loadSqlite} from '../../src/autopilot/core/state/sqlite.js'
 import {AutopilotState} from '../../src/autopilot/core/state/state.js'
 import {OutboxRecords} from '../../src/autopilot/notifications/records.js'
 import {TestFiles} from '../../src/cli/backup-test/history.js'
@@ -116,7 +115,7 @@ describe('dashboard', () => {
 
     fs.symlinkSync('/etc/passwd', path.join(photos, 'trip/link'))
     fs.writeFileSync(path.join(home, 'homelab-autopilot.yaml'), JSON.stringify(file).replace('PHOTOS', photos))
-    const database = expectOk(Database.open(path.join(home, 'state/autopilot/autopilot.db'), await loadSqlite()))
+    const database = expectOk(Database.open(path.join(home, 'state/autopilot/autopilot.db')))
     recordPast(database, PAST, Date.now())
     const environment = {dataDir: path.join(home, 'state'), env: {}, unique: () => 'unique'} as AppEnvironment
     recordRestoreTests(database, new TestFiles(environment, cluster.env['HOMELAB_ENDPOINTS']!.split(',')))
@@ -358,7 +357,7 @@ describe('dashboard', () => {
   })
 
   it('ignores a parent folder from the alerts page, and closes the notice', async () => {
-    const database = expectOk(Database.open(path.join(home, 'state/autopilot/autopilot.db'), await loadSqlite()))
+    const database = expectOk(Database.open(path.join(home, 'state/autopilot/autopilot.db')))
     const inbox = path.join(home, 'photos/inbox')
     new Catalog(database, Date.now).saveFinding({
       id: 'abc123',

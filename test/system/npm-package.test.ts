@@ -71,6 +71,7 @@ describe('the npm package', () => {
       ].sort(),
     )
     expect(files.filter((file) => file.startsWith('package/bin/')).sort()).to.deep.equal([
+      'package/bin/check-node.js',
       'package/bin/package.json',
       'package/bin/run.js',
     ])

@@ -1,7 +1,7 @@
 import {execFileSync} from 'node:child_process'
 import os from 'node:os'
 import {expect} from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {Hints} from '../../src/cli/output/hints.js'
 import {homelab, inSequence} from '../../src/domain/text/advice.js'
 
@@ -10,7 +10,7 @@ const hostileName = fc.string({unit: fc.constantFrom(...SYNTAX), maxLength: 5})
 
 describe('suggested commands in real shells @smoke', () => {
   for (const shell of ['sh', 'zsh']) {
-    it(`${shell} splits a suggestion with hostile names into its words`, () => {
+    it(`${shell} splits a suggestion with hostile names into its words`, async () => {
       const property = fc.property(hostileName, hostileName, fc.array(hostileName), (context, name, others) => {
         const advice = inSequence(homelab`proxmox vm set ${name} name=${name}`, homelab`proxmox vm start ${others}`)
         const line = String(new Hints('linux', `c${context}`).adapt(advice))
@@ -19,7 +19,7 @@ describe('suggested commands in real shells @smoke', () => {
         const start = ['-c', `c${context}`, 'proxmox', 'vm']
         expect(words).to.deep.equal([...start, 'set', name, `name=${name}`, ...start, 'start', ...others, ''])
       })
-      fc.assert(property, {
+      await fc.assert(property, {
         examples: SYNTAX.map((name) => ['', name, []] as [string, string, string[]]),
         numRuns: 400,
         seed: 1,

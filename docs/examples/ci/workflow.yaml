@@ -10,7 +10,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
-        with: {node-version: 22}
+        with: {node-version: 26}
       - run: npm install --global ./homelab-*.tgz
       - run: homelab simulator start --speed instant
       - run: sh test-vm.sh
@@ -22,7 +22,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
-        with: {node-version: 22}
+        with: {node-version: 26}
       - run: npm install --global ./homelab-*.tgz
       - run: sh test-vm.sh
         env:

@@ -2,7 +2,6 @@ import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
-import {groupBy} from '../../domain/group-by.js'
 import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {DAY_MS} from '../../domain/time/duration.js'
 import {nextScheduled} from '../../domain/time/schedule.js'
@@ -219,7 +218,7 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
   ): Promise<RunResult<CopyResult>> {
     if (targets.length === 0) return super.executeRun(run, targets, options)
 
-    const groups = [...groupBy(targets, ({destination}) => destination.name).values()]
+    const groups = [...Map.groupBy(targets, ({destination}) => destination.name).values()]
     const parts = await Promise.all(groups.map((group) => this.copyToDestination(run, group, options)))
     const results = parts.flatMap((part) => part.results)
     // If Proxmox jobs make all backups, there is no backup run that could close a warning about space.

@@ -3,7 +3,6 @@
 import type {FlagValues} from '../../cli/list-command.js'
 import {askQuestions, type Answers, type Choice} from '../../cli/terminal/questions.js'
 import {compact} from '../../domain/compact.js'
-import {groupBy} from '../../domain/group-by.js'
 import {counted} from '../../domain/text/lines.js'
 import {formatSize} from '../../domain/text/size.js'
 import {formatTime} from '../../domain/time/format.js'
@@ -277,7 +276,7 @@ async function searchByName(
   for (const message of [...gaps, ...warnings]) await command.warning(message)
 
   const restorable = matches.filter((match) => canRestoreInPlace(autopilot, service, match))
-  return groupBy(restorable, ({path}) => path)
+  return Map.groupBy(restorable, ({path}) => path)
 }
 
 function fileChoice(versions: readonly Match[]): Choice {

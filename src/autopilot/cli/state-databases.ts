@@ -12,7 +12,6 @@ import {destinationsFile, findAutopilotFile, isDefaultFile, isRecoveryFile} from
 import type {AutopilotSettings} from '../core/settings/settings.js'
 import {Database} from '../core/state/database.js'
 import {HealthRecords} from '../core/state/health-records.js'
-import {loadSqlite} from '../core/state/sqlite.js'
 import {AutopilotState} from '../core/state/state.js'
 import {isDeployedLogin} from '../platforms/proxmox/deployed.js'
 import {loadDaemonRestart} from '../wiring.js'
@@ -102,7 +101,7 @@ export class StateDatabases {
 
     let announced: Promise<void> | undefined
     const onFallback = (problem: Failure): void => void (announced = this.#announceOutage(problem, settings))
-    const opened = Database.open(file, await loadSqlite(), this.options.memoryFallbackNote ? onFallback : undefined)
+    const opened = Database.open(file, this.options.memoryFallbackNote ? onFallback : undefined)
     if (opened.isErr()) return err(await this.#withRestartHint(opened.error, settings))
 
     const database = opened.value

@@ -1,7 +1,6 @@
 import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import type {CheckedDiagnosis} from '../../domain/doctor/finding.js'
-import {groupBy} from '../../domain/group-by.js'
 import type {Guest} from '../../domain/guest.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {DAY_MS} from '../../domain/time/duration.js'
@@ -137,7 +136,7 @@ export class DoctorMonitor {
       .filter((finding) => !isMonitored(finding) && (finding.check !== 'locks' || guests !== undefined))
       .map((finding) => withCauses(autopilot, doctorReport(finding, offline, guests)))
     // The worst finding about a subject comes first.
-    const current = [...groupBy(reports, ({subject}) => subject.key).values()].map(([worst]) => worst!)
+    const current = [...Map.groupBy(reports, ({subject}) => subject.key).values()].map(([worst]) => worst!)
     const added = current.filter(({subject}) => autopilot.ledger.find(subject) === undefined)
 
     // A certificate that was about to expire and now has expired is not resolved.

@@ -1,7 +1,6 @@
 import type {Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
-import {groupBy} from '../../domain/group-by.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {isNameUnknown} from '../../domain/guest/nameless.js'
 import type {Clock} from '../../domain/time/clock.js'
@@ -189,7 +188,7 @@ export class Monitor {
     const {inMaintenance} = this.rules()
     const hasFailed = ({name}: Monitored): boolean => !['unknown', 'up'].includes(current.get(name)?.state ?? 'up')
     const fresh: Judged[] = []
-    for (const [name, own] of groupBy(attempts, ({health}) => health.name)) {
+    for (const [name, own] of Map.groupBy(attempts, ({health}) => health.name)) {
       const result = own.at(-1)!
       if (isOlder(result.health.checkedAt, recorded.get(name), timing.now())) continue
 

@@ -2,7 +2,6 @@ import fs from 'node:fs'
 import os from 'node:os'
 import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
-import {groupBy} from '../../domain/group-by.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {isFolderResponsive, lowSpaceProblem} from '../core/backup-folder.js'
 import {checkFailed, outcomeFor} from '../core/settings/check-outcome.js'
@@ -71,7 +70,7 @@ async function readFolders(autopilot: Autopilot, ownNode: Monitored): Promise<Re
 export function targetsByFolder(settings: AutopilotSettings): Map<string | undefined, BackupTarget[]> {
   const services = settings.services.filter((service) => service.backup && !isInCluster(service))
   const targets = services.flatMap((service) => targetsOf(settings, service)).filter(isActive)
-  return groupBy(targets, ({destination}) => destination.backup.root)
+  return Map.groupBy(targets, ({destination}) => destination.backup.root)
 }
 
 function newestArchives({catalog}: Autopilot, root: string, targets: readonly BackupTarget[]): string[] {

@@ -1,7 +1,6 @@
 /** Judges the recent results of a service, which may work at this moment and still fail half of the time. */
 
 import {defined} from '../../domain/defined.js'
-import {groupBy} from '../../domain/group-by.js'
 import {CRASH_WINDOW_MS} from '../core/settings/crashes.js'
 
 const RECENT_CHECKS = 15
@@ -107,7 +106,7 @@ function compacted({checks, crashes}: Timeline): Timeline {
 
 function instabilityOf({checks, crashes}: Timeline, now: number): Timeline['unstable'] {
   const latest = crashes.filter(({at}) => now - at <= CRASH_WINDOW_MS)
-  const own = [...groupBy(latest, ({id}) => id).values()].find(({length}) => length >= MIN_CRASHES)
+  const own = [...Map.groupBy(latest, ({id}) => id).values()].find(({length}) => length >= MIN_CRASHES)
   if (own !== undefined) {
     const {at: since, name} = own[0]!
     return {

@@ -2,7 +2,6 @@ import {randomUUID} from 'node:crypto'
 import type {Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
-import {groupBy} from '../../domain/group-by.js'
 import {homelab, joinProse, type Prose} from '../../domain/text/advice.js'
 import {zonedTimeFormatter} from '../../domain/time/format.js'
 import {nextStep, type Announcement} from '../core/alert.js'
@@ -165,7 +164,7 @@ export class Delivery {
   private byMessageId(due: readonly StoredNotification[]): Map<string, StoredNotification[]> {
     const groups = byCause(due.filter(({message}) => message === undefined))
     const digestId = groups.length > MAX_SEPARATE ? randomUUID() : undefined
-    return groupBy(due, (notification) => {
+    return Map.groupBy(due, (notification) => {
       const first = groups.find((group) => group.includes(notification))?.[0] ?? notification
       return notification.message ?? digestId ?? first.id
     })

@@ -1,5 +1,4 @@
 import {randomUUID} from 'node:crypto'
-import {groupBy} from '../../domain/group-by.js'
 import {zonedTimeFormatter} from '../../domain/time/format.js'
 import type {Announcement} from '../core/alert.js'
 import type {Autopilot} from '../core/autopilot.js'
@@ -114,7 +113,7 @@ export class Outbox {
       const due = this.claimDue()
       const sending = this.autopilot.settings.channels.flatMap((channel) => {
         const own = due.filter((notification) => notification.channel === channel.name)
-        return [...groupBy(own, ({recipient}) => recipient)].map(async ([recipient, queue]) => {
+        return [...Map.groupBy(own, ({recipient}) => recipient)].map(async ([recipient, queue]) => {
           const problem = await this.delivery.send(channel, {channel: channel.name, recipient}, queue)
           return {channel, problem}
         })

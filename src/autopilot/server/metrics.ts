@@ -1,7 +1,6 @@
 import {collectDefaultMetrics, Gauge, Registry} from 'prom-client'
 import {compact} from '../../domain/compact.js'
 import {SEVERITIES} from '../../domain/finding.js'
-import {groupBy} from '../../domain/group-by.js'
 import {copyVerdict} from '../backup/catalog/status.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {runHistory} from '../core/runs/history.js'
@@ -153,13 +152,13 @@ export class Metrics {
     const nodes = cluster?.nodes ?? []
     const findings = this.autopilot.catalog.openFindings()
     const audited = compact(findings.map(({audit, severity}) => audit && {code: audit.code, severity}))
-    const auditGroups = groupBy(audited, ({code, severity}) => `${code} ${severity}`)
+    const auditGroups = Map.groupBy(audited, ({code, severity}) => `${code} ${severity}`)
     const storages = (cluster?.storages ?? []).map((storage) => ({
       ...storage,
       labels: {storage: storage.storage, node: storage.shared ? '' : storage.node},
     }))
     const problems = this.facts.problems().map(({event, service = '', severity}) => ({service, event, severity}))
-    const problemGroups = groupBy(problems, (labels) => JSON.stringify(labels))
+    const problemGroups = Map.groupBy(problems, (labels) => JSON.stringify(labels))
     const runs = runHistory(this.autopilot.state, ALL)
     const waiting = this.autopilot.part(Outbox).waiting()
     return {

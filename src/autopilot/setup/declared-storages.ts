@@ -1,5 +1,4 @@
 import {defined} from '../../domain/defined.js'
-import {groupBy} from '../../domain/group-by.js'
 import type {StorageDefinition} from '../../domain/storage/definition.js'
 import type {StorageValues} from '../../domain/storage/new-storage.js'
 import {homelab, prose, type Prose} from '../../domain/text/advice.js'
@@ -34,7 +33,7 @@ export function declaredStorages(
     values: {path, ...values},
     existing: storageAt(definitions, path),
   })
-  const nodesByPath = groupBy(Object.keys(nodePaths), (node) => nodePaths[node]!)
+  const nodesByPath = Map.groupBy(Object.keys(nodePaths), (node) => nodePaths[node]!)
   const perNode = [...nodesByPath]
     .filter(([path]) => path !== backup.path)
     .map(([path, nodes]) => directory(path, {nodes: nodes.join(',')}))

@@ -38,7 +38,7 @@ async function runTask(task: JqTask, signal?: AbortSignal): Promise<Result<strin
   signal?.addEventListener('abort', stop)
   const answer = await new Promise<JqAnswer | undefined>((resolve) => {
     worker.once('message', resolve)
-    worker.once('error', (error) => resolve({message: error.message}))
+    worker.once('error', (error: Error) => resolve({message: error.message}))
     worker.once('exit', () => resolve(undefined))
     if (signal?.aborted === true) stop()
   })
@@ -58,6 +58,5 @@ function startWorker(task: JqTask): Worker {
   // When run from the sources, a thread does not inherit the loader of the process.
   const source = JSON.stringify(new URL('jq-worker.ts', import.meta.url).href)
   const code = `require('node:module').createRequire(${source})('tsx/esm/api').register(); import(${source})`
-  // In Node 22.22.2, the loader's thread fails on an inherited --require that loads an ES module.
-  return new Worker(code, {eval: true, execArgv: [], workerData: task})
+  return new Worker(code, {eval: true, workerData: task})
 }

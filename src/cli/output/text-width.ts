@@ -1,15 +1,8 @@
 import stringWidth from 'string-width'
 
-/** Long text is measured in pieces, because `Intl.Segmenter` takes quadratic time on Node.js 20. */
-const PIECE = /.{1,1000}/gsu
-
 /** Width of a text in terminal cells: two for wide East Asian characters and emoji, none for combining marks. */
 export function textWidth(text: string): number {
-  if (isPlain(text)) return text.length
-
-  let width = 0
-  for (const [piece] of text.matchAll(PIECE)) width += stringWidth(piece)
-  return width
+  return isPlain(text) ? text.length : stringWidth(text)
 }
 
 /** Shortens a text to at most `width` cells, with `…` at its end. */
@@ -18,7 +11,7 @@ export function truncate(text: string, width: number): string {
 
   let used = 0
   let kept = ''
-  for (const cluster of clusters(text)) {
+  for (const {segment: cluster} of new Intl.Segmenter().segment(text)) {
     const next = stringWidth(cluster)
     if (used + next > width - 1) break
 
@@ -85,11 +78,4 @@ function escaped(character: string): string {
 
 function isPlain(text: string): boolean {
   return /^[ -~]*$/.test(text)
-}
-
-function* clusters(text: string): Iterable<string> {
-  const segmenter = new Intl.Segmenter()
-  for (const [piece] of text.matchAll(PIECE)) {
-    for (const {segment} of segmenter.segment(piece)) yield segment
-  }
 }

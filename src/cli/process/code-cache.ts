@@ -1,6 +1,6 @@
 /**
- * Caches compiled code in the user's cache folder: Node 20 has no cache, and later versions use /tmp. V8 trusts the
- * files, so the folder must be private.
+ * Caches compiled code in the user's cache folder. V8 trusts the files, so the folder must be private, which
+ * Node's own compile cache does not check.
  */
 
 import fs from 'node:fs'
@@ -37,7 +37,7 @@ export class CodeCache {
   }
 
   private compile(filename: string): vm.Script {
-    // The build writes only ASCII characters, and a hash of the content into the first line. Native dependencies have neither.
+    // The build writes only ASCII characters, and a hash of the content into the first line. Other files have neither.
     const source = fs.readFileSync(filename, 'latin1')
     const hash = /^\/\/(\w+)\n/.exec(source)?.[1]
     if (hash === undefined) return new vm.Script(Module.wrap(fs.readFileSync(filename, 'utf8')), {filename})

@@ -67,7 +67,7 @@ export default class AutopilotServe extends CredentialCommand {
     this.daemonLog.stateFolder = folder
     this.daemonLog.logFile = autopilot.settings.logFile
     const {daemons} = autopilot.state
-    this.unwrap(await daemons.lock(folder))
+    this.unwrap(daemons.lock(folder))
     const origin = {version: this.config.version, unitDigest: installedUnit(this.environment)?.digest}
     this.unwrap(daemons.register(origin))
     this.onClose(() => daemons.unregister())

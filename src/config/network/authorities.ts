@@ -48,18 +48,12 @@ export function trustedAuthorities(): string {
 
 const authoritiesWith = memoize((versions: string): string => {
   const files = JSON.parse(versions) as [file: string, changedAt: number][]
-  const texts = [...runtimeAuthorities(), ...files.map(([file]) => readText(file).unwrapOr(''))]
+  const ofRuntime = [...tls.getCACertificates('default'), ...tls.getCACertificates('system')]
+  const texts = [...ofRuntime, ...files.map(([file]) => readText(file).unwrapOr(''))]
   // Most authorities are in several lists, with different line lengths, and parsing one is slow.
   const blocks = texts.flatMap((text) => text.match(CERTIFICATE) ?? [])
   return [...new Map(blocks.map((block) => [block.replaceAll(/\s/g, ''), block])).values()].join('\n')
 }, 1)
-
-/** Before version 22.15, Node.js cannot read the stores of macOS and Windows. */
-function runtimeAuthorities(): readonly string[] {
-  const runtime: typeof tls & {getCACertificates?(store: 'default' | 'system'): string[]} = tls
-  if (runtime.getCACertificates === undefined) return tls.rootCertificates
-  return [...runtime.getCACertificates('default'), ...runtime.getCACertificates('system')]
-}
 
 /** Reads the file of a `ca_file` setting. Fails with `config-invalid` if it is unreadable or has no certificate. */
 export function readCaFile(file: string): Result<string, Failure> {

@@ -1,7 +1,6 @@
 import {compact} from '../compact.js'
 import {defined} from '../defined.js'
 import type {Finding, Severity} from '../finding.js'
-import {groupBy} from '../group-by.js'
 import {guestArgumentFor, guestNameOrId, type Guest} from '../guest.js'
 import {homelab, inSequence, type Advice, type Prose} from '../text/advice.js'
 import {shortList} from '../text/lines.js'
@@ -64,7 +63,7 @@ export function backUpNow(storage: string): Fix {
  * @param all all guests of the cluster, to tell whether a name is unique
  */
 export function findingsOf(faults: readonly Fault[], all: readonly Guest[]): AuditFinding[] {
-  const causes = groupBy(faults, ({cause, code, fix, reason, severity}) =>
+  const causes = Map.groupBy(faults, ({cause, code, fix, reason, severity}) =>
     JSON.stringify([code, severity, cause ?? reason, fix?.([])]),
   )
   const findings = [...causes.values()].map((group): AuditFinding => {

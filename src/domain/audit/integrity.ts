@@ -2,7 +2,6 @@
 
 import type {Backup} from '../backup/backup.js'
 import {hasReason} from '../failure.js'
-import {groupBy} from '../group-by.js'
 import {homelab, prose} from '../text/advice.js'
 import {formatSize} from '../text/size.js'
 import {isInFuture} from '../time/clock.js'
@@ -21,7 +20,7 @@ const NEXT_VERIFICATION_MS = 32 * DAY_MS
 const SIZE_SAMPLES = 5
 
 export function integrityFaults(subject: GuestFacts, facts: AuditFacts): Fault[] {
-  const byStorage = groupBy(subject.backups, ({storage}) => storage)
+  const byStorage = Map.groupBy(subject.backups, ({storage}) => storage)
   const faults = storagesInUse(subject, facts).flatMap((storage) => {
     const [newest, ...older] = byStorage.get(storage) ?? []
     const foreign = foreignFault(subject, storage, newest, facts)

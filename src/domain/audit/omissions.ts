@@ -1,6 +1,5 @@
 /** A part of a guest that no backup holds is a problem, unless the owner has accounted for it. */
 
-import {groupBy} from '../group-by.js'
 import type {AuditFacts, GuestFacts} from './facts.js'
 import type {Fault} from './finding.js'
 import {ignoreRuleText, ruleFor, type IgnoreRule} from './ignore.js'
@@ -42,7 +41,7 @@ export function waiverRules(
 ): IgnoreRule[] {
   return facts.audited.flatMap((subject) => {
     const ruleOf = ({omission}: OmittedPart): IgnoreRule => ruleFor(omission, String(subject.guest.vmid))
-    const byFault = groupBy(omittedParts(subject, facts), (part) => ignoreRuleText(ruleOf(part)))
+    const byFault = Map.groupBy(omittedParts(subject, facts), (part) => ignoreRuleText(ruleOf(part)))
     return [...byFault.values()]
       .filter((parts) => parts.every((part) => isAccountedFor(part, subject)))
       .map(([first]) => ruleOf(first!))

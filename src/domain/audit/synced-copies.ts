@@ -1,7 +1,6 @@
 /** A sync job of Proxmox Backup Server reports success even if it copies nothing. Only the lists of both storages show it. */
 
 import {copyKey} from '../backup/backup.js'
-import {groupBy} from '../group-by.js'
 import {DAY_MS} from '../time/duration.js'
 import {storageNamed, timeOf, type AuditFacts, type GuestFacts} from './facts.js'
 import {warning, type Fault} from './finding.js'
@@ -14,7 +13,7 @@ const MAX_WAIT_DAYS = 2
 export function syncFaults(subject: GuestFacts, facts: AuditFacts): Fault[] {
   const inUse = storagesInUse(subject, facts)
   const snapshots = subject.backups.filter(({storage}) => storageNamed(facts, storage)?.type === 'pbs')
-  const byStorage = [...groupBy(snapshots, ({storage}) => storage)]
+  const byStorage = [...Map.groupBy(snapshots, ({storage}) => storage)]
 
   const faults: Fault[] = []
   for (const [target, copies] of byStorage) {

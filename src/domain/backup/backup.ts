@@ -1,6 +1,5 @@
 import {err, ok, type Result} from 'neverthrow'
 import {fail, failure, type Failure} from '../failure.js'
-import {groupBy} from '../group-by.js'
 import {guestNoun, type GuestType} from '../guest.js'
 import {homelab, prose, sentences, type Prose} from '../text/advice.js'
 import {naturalOrder} from '../text/natural-order.js'
@@ -138,7 +137,7 @@ function isMoment(which: string): boolean {
  * @param backups all backups of the guest. Among copies of one backup, the first is chosen.
  */
 export function pickBackup(backups: readonly Backup[], {guest, which}: BackupReference): Result<Backup, Failure> {
-  const sorted = [...groupBy(backups, copyKey).values()].map((copies) => copies[0]!).sort(newestFirst)
+  const sorted = [...Map.groupBy(backups, copyKey).values()].map((copies) => copies[0]!).sort(newestFirst)
   // A safety copy must not be chosen by accident, so that takes its time. It still makes its date ambiguous.
   const hasTimeOfDay = which.includes(':')
   const eligible = sorted.filter(({safetyCopy}) => hasTimeOfDay || safetyCopy !== true)

@@ -1,4 +1,3 @@
-import {groupBy} from '../group-by.js'
 import {DAY_MS} from '../time/duration.js'
 import type {BackupTest} from './result.js'
 
@@ -57,7 +56,7 @@ export function testWithUnits<T extends RecordedTest>(tests: readonly T[]): T | 
 
 /** Returns the `currentTest` of each VMID. */
 export function currentTests<T extends RecordedTest>(tests: readonly T[]): T[] {
-  return [...groupBy(tests, ({vmid}) => vmid).values()].flatMap((own) => currentTest(own) ?? [])
+  return [...Map.groupBy(tests, ({vmid}) => vmid).values()].flatMap((own) => currentTest(own) ?? [])
 }
 
 /**

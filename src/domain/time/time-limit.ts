@@ -23,7 +23,6 @@ function countDown(timeoutMs: number, late: () => void): NodeJS.Timeout {
 /**
  * Runs a function with a time limit, counted as in `startTimeout`. Its signal is aborted at the end of that time, or
  * when `other` is aborted.
- * Do not use `AbortSignal.any` with `AbortSignal.timeout` instead: in Node 20, the garbage collector deletes the timer.
  */
 export async function withTimeLimit<T>(
   timeoutMs: number,

@@ -13,7 +13,6 @@ import {parseRetention} from '../../domain/backup/retention.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {defined} from '../../domain/defined.js'
 import {isOutcomeUnknown, type Failure} from '../../domain/failure.js'
-import {groupBy} from '../../domain/group-by.js'
 import {guestsOfJob, jobsOnNode, type BackupJob} from '../../domain/job/job.js'
 import type {BackupTask} from '../../domain/job/last-run.js'
 import type {ClusterNode} from '../../domain/node/node.js'
@@ -179,7 +178,7 @@ export class ClusterFactsReader {
     const tasks = [...nodes.values()].flatMap(({history}) => {
       const backups = history?.tasks.filter(({type}) => type === 'vzdump') ?? []
       // A task for several guests has no ID.
-      const byGuest = groupBy(backups, ({id = ''}) => id)
+      const byGuest = Map.groupBy(backups, ({id = ''}) => id)
       return [...byGuest].flatMap(([id, group]) => group.slice(0, id === '' ? MAX_LOGS.several : MAX_LOGS.single))
     })
     return Promise.all(

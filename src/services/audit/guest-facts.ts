@@ -13,7 +13,6 @@ import {newestFirst, type Backup} from '../../domain/backup/backup.js'
 import {isUsable} from '../../domain/backup/coverage.js'
 import {parseSavedConfig, type SavedConfig} from '../../domain/backup/saved-config.js'
 import {isOutcomeUnknown, type Failure} from '../../domain/failure.js'
-import {groupBy} from '../../domain/group-by.js'
 import type {Guest} from '../../domain/guest.js'
 import {haveSameUid, isBackupOf, uidOf} from '../../domain/guest/identity.js'
 import {parsePropertyString} from '../../domain/text/property-string.js'
@@ -53,7 +52,7 @@ export class GuestFactsReader {
     private readonly facts: ClusterFacts,
     private readonly savedConfigs?: SavedConfigs,
   ) {
-    this.backupsOf = groupBy(facts.backups, ({vmid}) => vmid)
+    this.backupsOf = Map.groupBy(facts.backups, ({vmid}) => vmid)
     this.isFromElsewhere = madeElsewhere(facts)
   }
 

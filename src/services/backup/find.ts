@@ -21,7 +21,6 @@ import {
 import {defined} from '../../domain/defined.js'
 import {fail, failure, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
 import type {VolumeFile} from '../../domain/file/file.js'
-import {groupBy} from '../../domain/group-by.js'
 import {findGuestsByName, guestLabel, vmidIn, type Guest} from '../../domain/guest.js'
 import {ambiguousGuest} from '../../domain/guest/ambiguous.js'
 import {namelessHint} from '../../domain/guest/nameless.js'
@@ -392,7 +391,7 @@ export class BackupInventoryService extends Service {
     {timeoutMs}: ListingOptions,
   ): Promise<Backup[]> {
     const sorted = backups.toSorted(newestFirst)
-    const groups = [...groupBy(sorted, copyKey).values()]
+    const groups = [...Map.groupBy(sorted, copyKey).values()]
     if (groups.length === sorted.length) return sorted
 
     const request = this.pve.repository(JobRepository).list()
@@ -581,7 +580,7 @@ function ownerCalled(guests: readonly Guest[], name: string): Result<Owner | und
 }
 
 function sameOwner(backups: readonly Backup[], name: string): Result<void, Failure> {
-  const byOwner = groupBy(backups, ({type, vmid}) => `${type ?? ''}/${vmid ?? ''}`)
+  const byOwner = Map.groupBy(backups, ({type, vmid}) => `${type ?? ''}/${vmid ?? ''}`)
   const owners = [...byOwner.values()].map(([newest]) => newest!)
   if (owners.length < 2) return ok(undefined)
   return fail('ambiguous-name', `there are backups of several guests named "${name}"`, {

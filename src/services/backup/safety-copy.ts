@@ -4,7 +4,6 @@ import {excludedDisks} from '../../domain/backup/coverage.js'
 import {restoredVolume, safetyCopyNotes} from '../../domain/backup/safety-copy.js'
 import {readDisk, type DiskLine} from '../../domain/device/disks.js'
 import {fail, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
-import {groupBy} from '../../domain/group-by.js'
 import {isDiskKey} from '../../domain/guest-config/keys.js'
 import {guestNameOrId, guestLabel, type Guest, type GuestType} from '../../domain/guest.js'
 import {hasRecentFullTest} from '../../domain/restore-test/recorded.js'
@@ -96,7 +95,7 @@ export class SafetyCopies extends Service {
     const storages = this.pve.repository(NodeStorageRepository)
     const states = await storages.list(node, [type === 'qemu' ? 'images' : 'rootdir']).unwrapOr([])
     let totalBytes = 0
-    for (const [storage, disks] of groupBy(savedDisks(type, config), (disk) => disk.storage)) {
+    for (const [storage, disks] of Map.groupBy(savedDisks(type, config), (disk) => disk.storage)) {
       const volumes = storage === undefined ? [] : await storages.volumes(node, storage, {vmid}).unwrapOr([])
       const diskBytes = disks.reduce((sum, disk) => sum + dataBytes(disk, volumes), 0)
       // Disks cannot hold more data than their whole storage. One that reports 0, as iSCSI does, does not know.

@@ -1,6 +1,5 @@
 import {disconnected, notChecked, type CheckedDiagnosis} from '../../domain/doctor/finding.js'
 import {SEVERITIES} from '../../domain/finding.js'
-import {groupBy} from '../../domain/group-by.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import type {Pve} from '../../repositories/pve.js'
 import {blindSpots, CHECKS, type CheckName} from './checks.js'
@@ -37,7 +36,7 @@ export class DoctorService {
       }),
     )
     // Several checks can find the same problem.
-    const same = groupBy(found.flat(), ({code, message, part, subject}) =>
+    const same = Map.groupBy(found.flat(), ({code, message, part, subject}) =>
       JSON.stringify([code, subject, part, message]),
     )
     const distinct = [...same.values()].map((group) => group[0]!)

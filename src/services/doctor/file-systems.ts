@@ -8,7 +8,6 @@ import {
 } from '../../domain/doctor/file-system-rules.js'
 import type {Diagnosis} from '../../domain/doctor/finding.js'
 import type {Failure} from '../../domain/failure.js'
-import {groupBy} from '../../domain/group-by.js'
 import {isDiskKey} from '../../domain/guest-config/keys.js'
 import {byVmid, type Guest} from '../../domain/guest.js'
 import {listedFileSystems, writableFileSystems} from '../../domain/guest/file-systems.js'
@@ -61,7 +60,7 @@ export async function readFileSystems(
 
   // A backup needs the agent to freeze and thaw the file systems.
   const vms = running.filter(({lock, type}) => type === 'qemu' && lock !== 'backup')
-  const queues = [...groupBy([...containers, ...vms], ({node}) => node).values()]
+  const queues = [...Map.groupBy([...containers, ...vms], ({node}) => node).values()]
   const askAll = (limit: AbortSignal) => Promise.all(queues.map((queue) => askInTurn(queue, limit)))
   await withTimeLimit(timeoutMs, (limit) => Promise.race([askAll(limit), aborted(limit)]), signal)
   return [...readings.values()].sort((a, b) => byVmid(a.guest, b.guest))

@@ -1,7 +1,6 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {fail, type Failure} from '../../domain/failure.js'
-import {groupBy} from '../../domain/group-by.js'
 import {checkStopped, readSourceVm, type SourceVm} from '../../domain/import/metadata.js'
 import {chooseSource, IMPORT_SINCE, type ImportSource} from '../../domain/import/source.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
@@ -83,7 +82,7 @@ export class ImportSourceService extends Service {
         storage.content.includes('import') && online.has(storage.node) && (node ?? storage.node) === storage.node,
     )
     // Proxmox VE does not mark an ESXi storage as shared, although all nodes see the same host.
-    const locations = groupBy(storages, ({node: own, shared, storage, type}) =>
+    const locations = Map.groupBy(storages, ({node: own, shared, storage, type}) =>
       shared || type === 'esxi' ? storage : `${storage} ${own}`,
     )
     const listed = await fanOut(

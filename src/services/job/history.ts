@@ -1,7 +1,6 @@
 import {ResultAsync} from 'neverthrow'
 import {readBackupLog} from '../../domain/backup/log.js'
 import type {Failure} from '../../domain/failure.js'
-import {groupBy} from '../../domain/group-by.js'
 import type {BackupJob} from '../../domain/job/job.js'
 import {
   failedStorage,
@@ -48,7 +47,7 @@ export class JobHistoryService extends Service {
     timeZone: string,
   ): Promise<Map<string, BackupTask[]>> {
     const backups = tasks.filter(({type, user}) => type === 'vzdump' && user === 'root@pam')
-    const byMinute = groupBy(backups, ({startedAt}) => Math.floor(Date.parse(startedAt) / 60_000))
+    const byMinute = Map.groupBy(backups, ({startedAt}) => Math.floor(Date.parse(startedAt) / 60_000))
     const searches = jobs.map((job) => ({job, found: [] as BackupTask[], misses: 0}))
     for (const [index, together] of [...byMinute.values()].entries()) {
       // Only the run before it tells a failed attempt to catch up from a manual backup.

@@ -1,6 +1,5 @@
 import type {Result} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
-import {groupBy} from '../../domain/group-by.js'
 
 /** The result of one of several targets. */
 export type TargetResult<T> = {readonly target: string} & (
@@ -26,7 +25,7 @@ export async function fanOut<I, T>(
   {parallel, failFast = false, signal, ...order}: FanOut<I>,
 ): Promise<TargetResult<T>[]> {
   const results: (TargetResult<T> | undefined)[] = targets.map(() => undefined)
-  const queues = groupBy(targets.keys(), (index) => order.queueOf?.(targets[index]!) ?? index)
+  const queues = Map.groupBy(targets.keys(), (index) => order.queueOf?.(targets[index]!) ?? index)
   const waiting = [...queues.values()].values()
   let failed = false
   const worker = async (): Promise<void> => {

@@ -170,7 +170,7 @@ export class SnapshotRollbackService extends Service {
 
   /** Rolls back, and leaves the guest running or stopped as planned. */
   #rollback(plan: Rollback, waitOptions: ApplyOptions): ResultAsync<RolledBack, Failure> {
-    return this.steps(async function* () {
+    return this.steps<RolledBack>(async function* () {
       const {guest, run, snapshot, status} = plan
       // The quorum may have been lost while the user confirmed the plan.
       if (status !== 'stopped') yield* await checkCanRestart(this.pve, guest)

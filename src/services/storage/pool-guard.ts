@@ -2,7 +2,6 @@ import {err, ok, type ResultAsync} from 'neverthrow'
 import {importTargets} from '../../domain/device/disks.js'
 import type {FailureDetails} from '../../domain/failure-details.js'
 import {failure, hasTaskEnded, type Failure} from '../../domain/failure.js'
-import {groupBy} from '../../domain/group-by.js'
 import type {GuestType} from '../../domain/guest.js'
 import {POOL_FILLED, POOL_RISK, PoolWatch, stopReserve} from '../../domain/storage/pool-watch.js'
 import type {TaskReport} from '../../domain/task/task.js'
@@ -72,7 +71,7 @@ export class PoolGuard extends Service {
     super(pve)
     if (writes.volumes === 'unknown') return
 
-    for (const [storage, volumes] of groupBy(writes.volumes, (volume) => volume.storage)) {
+    for (const [storage, volumes] of Map.groupBy(writes.volumes, (volume) => volume.storage)) {
       const maxBytes = volumes.reduce((sum, {bytes = 0, writtenBytes = bytes}) => sum + writtenBytes, 0)
       this.pools.set(storage, new PoolWatch(maxBytes, volumes[0]?.reserveBytes))
     }

@@ -4,7 +4,6 @@ import {asReported, mayHang, NAMED, type StorageAccess} from '../../domain/clust
 import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
-import {groupBy} from '../../domain/group-by.js'
 import type {Guest} from '../../domain/guest.js'
 import {nodeNotFound} from '../../domain/node/node.js'
 import {unknownStorage} from '../../domain/storage/choose.js'
@@ -89,7 +88,7 @@ export class StorageService extends Service {
   /** @param options.splitsLocal gives a local storage one row per node, because no disk can use the sum of their space */
   list({splitsLocal = false} = {}): ResultAsync<StorageRow[], Failure> {
     return this.known().map(({definitions, rows}) => {
-      const byStorage = groupBy(rows, ({storage}) => storage)
+      const byStorage = Map.groupBy(rows, ({storage}) => storage)
       const rowsOf = (definition: StorageDefinition): StorageRow[] => {
         const own = byStorage.get(definition.storage) ?? []
         if (!splitsLocal || definition.shared || own.length < 2) return [rowOf(definition, own)]
@@ -335,7 +334,7 @@ async function withFreeSpace(
   const shares = new Set(definitions.filter((definition) => mayHang(definition)).map(({storage}) => storage))
   const reported = new Map<string, number | undefined>()
   await Promise.all(
-    [...groupBy(rows, ({node}) => node)].map(async ([node, own]) => {
+    [...Map.groupBy(rows, ({node}) => node)].map(async ([node, own]) => {
       const doubtful = own.filter(({status, storage}) => status === 'unknown' && shares.has(storage))
       const types = own
         .filter(({status}) => status === 'available')

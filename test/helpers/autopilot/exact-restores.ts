@@ -1,6 +1,6 @@
 import fs from 'node:fs'
 import {expect} from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {expectOk} from '../result.js'
 import type {FileLab} from './file-lab.js'
 import {applyChanges, changes, contentsOf, describeTree, displacedContents} from './random-trees.js'

@@ -1,8 +1,7 @@
 import {Database} from '../../../src/autopilot/core/state/database.js'
-import {loadSqlite} from '../../../src/autopilot/core/state/sqlite.js'
 import {expectOk} from '../result.js'
 
 /** A state database that leaves no file. */
 export async function memoryDatabase(): Promise<Database> {
-  return expectOk(Database.open(':memory:', await loadSqlite()))
+  return expectOk(Database.open(':memory:'))
 }

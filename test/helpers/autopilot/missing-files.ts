@@ -1,7 +1,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
+import {DatabaseSync} from 'node:sqlite'
 import {expect} from 'chai'
-import {loadSqlite} from '../../../src/autopilot/core/state/sqlite.js'
 import {expectErr, expectOk} from '../result.js'
 import {FileLab} from './file-lab.js'
 import {contentsOf} from './random-trees.js'
@@ -148,7 +148,6 @@ export function missingFilesContract(useDestination: (lab: FileLab) => void): vo
   })
 
   it('a missing SQLite database is reported instead of restored', async () => {
-    const {DatabaseSync} = (await loadSqlite())!
     const database = new DatabaseSync(at('trip/app.db'))
     database.exec('create table photos (name); insert into photos values (1)')
     database.close()

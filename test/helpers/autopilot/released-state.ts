@@ -2,8 +2,9 @@
 
 import fs from 'node:fs'
 import path from 'node:path'
+import {DatabaseSync} from 'node:sqlite'
 import {fileURLToPath} from 'node:url'
-import {loadSqlite, type Sqlite} from '../../../src/autopilot/core/state/sqlite.js'
+import type {Sqlite} from '../../../src/autopilot/core/state/sqlite.js'
 
 const FOLDER = fileURLToPath(new URL('../../fixtures/state-databases', import.meta.url))
 
@@ -19,7 +20,7 @@ export function copyReleasedDatabase(release: string, file: string): void {
 
 /** Opens a database file without migrating it, and closes it after `use`. */
 export async function withSqlite<T>(file: string, use: (sqlite: Sqlite) => T): Promise<T> {
-  const sqlite = new (await loadSqlite())!.DatabaseSync(file)
+  const sqlite = new DatabaseSync(file)
   try {
     return use(sqlite)
   } finally {

@@ -20,7 +20,6 @@ import type {Backup} from '../../../src/autopilot/core/state/catalog-records.js'
 import {Catalog} from '../../../src/autopilot/core/state/catalog.js'
 import {Database} from '../../../src/autopilot/core/state/database.js'
 import {HealthRecords} from '../../../src/autopilot/core/state/health-records.js'
-import {loadSqlite} from '../../../src/autopilot/core/state/sqlite.js'
 import {AutopilotState} from '../../../src/autopilot/core/state/state.js'
 import {Outbox} from '../../../src/autopilot/notifications/outbox.js'
 import {WIRING} from '../../../src/autopilot/wiring.js'
@@ -98,7 +97,7 @@ export class TrialHome {
       {...environment, unique: () => randomUUID(), uid: process.getuid?.(), version: '0'},
       {file, signal, timeZone: 'UTC', onUnapproved: () => {}},
     )
-    this.database = expectOk(Database.open(this.at('state/autopilot.db'), await loadSqlite()))
+    this.database = expectOk(Database.open(this.at('state/autopilot.db')))
     const now = (): number => this.now
     const parsed = expectOk(loaded)
     this.#autopilot = new Autopilot({

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type {Schema} from '../../../src/schema/schema.js'
 import {routes} from '../../../src/simulator/api/routes.js'
 import {demo} from '../../../src/simulator/fixtures/demo.js'

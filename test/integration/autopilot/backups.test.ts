@@ -3,7 +3,6 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {expect} from 'chai'
 import {Database} from '../../../src/autopilot/core/state/database.js'
-import {loadSqlite} from '../../../src/autopilot/core/state/sqlite.js'
 import {manifestText} from '../../../src/autopilot/destinations/archive/manifest.js'
 import {SigningKey} from '../../../src/autopilot/destinations/signing.js'
 import {EXIT_CODES} from '../../../src/domain/failure.js'
@@ -563,7 +562,7 @@ describe('autopilot', () => {
       sizeBytes: 1,
       state: 'ok',
     }
-    const database = expectOk(Database.open(path.join(home, 'state/autopilot/autopilot.db'), await loadSqlite()))
+    const database = expectOk(Database.open(path.join(home, 'state/autopilot/autopilot.db')))
     for (const [id, kind] of [
       ['20990101-000000-aaaa', 'restore'],
       ['20990102-000000-bbbb', 'backup'],

@@ -4,7 +4,6 @@ import {expect} from 'chai'
 import sinon from 'sinon'
 import {parse} from 'yaml'
 import {Database} from '../../../src/autopilot/core/state/database.js'
-import {loadSqlite} from '../../../src/autopilot/core/state/sqlite.js'
 import {AutopilotState} from '../../../src/autopilot/core/state/state.js'
 import {volumeKey, type VolumeRecord} from '../../../src/simulator/kernel/state.js'
 import {useHomelab, type CommandOptions} from '../../helpers/fixture.js'
@@ -87,7 +86,7 @@ describe('copies at other destinations', () => {
     configure({})
     await backUp(0)
     configure({copies: [disk('usb')]})
-    const database = expectOk(Database.open(at('state/autopilot/autopilot.db'), await loadSqlite()))
+    const database = expectOk(Database.open(at('state/autopilot/autopilot.db')))
     const state = new AutopilotState(database, Date.now, process.pid)
     expectOk(state.lock('daemon-run', 'photos@usb'))
     const sleep = async () => state.unlock('daemon-run', 'photos@usb')
@@ -233,7 +232,7 @@ describe('copies at other destinations', () => {
     await backUp(0)
     fs.renameSync(at('usb'), at('drawer'))
     fs.mkdirSync(at('usb'))
-    const database = expectOk(Database.open(at('state/autopilot/autopilot.db'), await loadSqlite()))
+    const database = expectOk(Database.open(at('state/autopilot/autopilot.db')))
     database.run('pragma user_version = 23')
     database.close()
 

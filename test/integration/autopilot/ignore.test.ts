@@ -8,7 +8,6 @@ import {proposalSchema} from '../../../src/autopilot/config/ignore-deployed.js'
 import type {StoredFinding} from '../../../src/autopilot/core/state/catalog-records.js'
 import {Catalog} from '../../../src/autopilot/core/state/catalog.js'
 import {Database} from '../../../src/autopilot/core/state/database.js'
-import {loadSqlite} from '../../../src/autopilot/core/state/sqlite.js'
 import {AutopilotState} from '../../../src/autopilot/core/state/state.js'
 import {EXIT_CODES} from '../../../src/domain/failure.js'
 import {runCommand} from '../../helpers/cli/run-command.js'
@@ -41,7 +40,7 @@ describe('autopilot ignore', () => {
 
   beforeEach(async () => {
     home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-ignore-'))
-    database = expectOk(Database.open(path.join(home, DEFAULT_DATABASE), await loadSqlite()))
+    database = expectOk(Database.open(path.join(home, DEFAULT_DATABASE)))
     catalog = new Catalog(database, Date.now)
     catalog.saveFinding(NOTICE)
     configure()

@@ -1,7 +1,6 @@
 import path from 'node:path'
 import {expect} from 'chai'
 import {Database} from '../../../src/autopilot/core/state/database.js'
-import {loadSqlite} from '../../../src/autopilot/core/state/sqlite.js'
 import {AutopilotState} from '../../../src/autopilot/core/state/state.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 import {runCommand, type RunOptions} from '../../helpers/cli/run-command.js'
@@ -108,7 +107,7 @@ describe('an installed daemon', () => {
 
   it('is restarted if it is older than the program', async () => {
     await whileServing(async () => {})
-    const database = expectOk(Database.open(path.join(home.path, 'state/autopilot/autopilot.db'), await loadSqlite()))
+    const database = expectOk(Database.open(path.join(home.path, 'state/autopilot/autopilot.db')))
     new AutopilotState(database, Date.now, process.ppid).daemons.register({version: '0.1.0'})
     database.close()
     expect((await run('status')).stderr).to.match(/older than this program.*homelab autopilot serve/s)

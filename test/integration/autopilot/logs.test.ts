@@ -3,7 +3,6 @@ import path from 'node:path'
 import {expect} from 'chai'
 import {DaemonLog} from '../../../src/autopilot/cli/log/file.js'
 import {Database} from '../../../src/autopilot/core/state/database.js'
-import {loadSqlite} from '../../../src/autopilot/core/state/sqlite.js'
 import {AutopilotState} from '../../../src/autopilot/core/state/state.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 import {runCommand, type RunOptions} from '../../helpers/cli/run-command.js'
@@ -38,7 +37,7 @@ describe('autopilot logs', () => {
   })
 
   it('shows that a daemon was refused because another one is running', async () => {
-    const database = expectOk(Database.open(path.join(home.path, 'state/autopilot/autopilot.db'), await loadSqlite()))
+    const database = expectOk(Database.open(path.join(home.path, 'state/autopilot/autopilot.db')))
     new AutopilotState(database, Date.now, process.ppid).daemons.register({version: '0.1.0'})
     database.close()
     expect((await runCommand(['autopilot', 'serve'], {configDir: home.path})).exitCode).to.equal(6)

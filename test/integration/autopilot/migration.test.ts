@@ -7,7 +7,7 @@ import path from 'node:path'
 import {json} from 'node:stream/consumers'
 import {expect} from 'chai'
 import {takeDaemonLock} from '../../../src/autopilot/core/state/daemon-lock.js'
-import {loadSqlite, tablesOf, versionOf, type Row, type Sqlite} from '../../../src/autopilot/core/state/sqlite.js'
+import {tablesOf, versionOf, type Row, type Sqlite} from '../../../src/autopilot/core/state/sqlite.js'
 import {tokenOf} from '../../../src/autopilot/platforms/proxmox/deployed.js'
 import {bootId, processIdentity} from '../../../src/config/process/identity.js'
 import {copyReleasedDatabase, releasedFile, RELEASES, withSqlite} from '../../helpers/autopilot/released-state.js'
@@ -188,7 +188,7 @@ describe('the state database of a released version', () => {
 
     it('names Compose for a daemon in another container', async () => {
       await recordDaemon(`7 another-container ${bootId()}`)
-      const lock = takeDaemonLock((await loadSqlite())!, path.dirname(database())) as Sqlite
+      const lock = takeDaemonLock(path.dirname(database())) as Sqlite
       try {
         expect(await refusal()).to.contain('docker compose up --detach')
       } finally {

@@ -1,6 +1,6 @@
 import {setTimeout as sleep} from 'node:timers/promises'
 import {expect} from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {addBackupServer} from '../../helpers/backup/backup-server.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 import {stepsOn} from '../../helpers/guests/guest-steps.js'

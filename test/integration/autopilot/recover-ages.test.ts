@@ -1,6 +1,6 @@
 import fs from 'node:fs'
+import {DatabaseSync} from 'node:sqlite'
 import {expect} from 'chai'
-import {loadSqlite} from '../../../src/autopilot/core/state/sqlite.js'
 import {FolderSite} from '../../helpers/autopilot/folder-site.js'
 import {runCommand} from '../../helpers/cli/run-command.js'
 
@@ -17,7 +17,6 @@ describe('a recovery of plain folders whose SQLite database survived with newer 
   beforeEach(async () => {
     site = new FolderSite()
     fs.mkdirSync(site.at('db'))
-    const {DatabaseSync} = (await loadSqlite())!
     database = new DatabaseSync(site.at('db/app.db'))
     database.exec('pragma journal_mode = wal; create table photos (name); insert into photos values (1)')
     fs.utimesSync(site.at('db/app.db'), LAST_YEAR, LAST_YEAR)

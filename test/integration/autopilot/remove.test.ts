@@ -3,7 +3,6 @@ import path from 'node:path'
 import {expect} from 'chai'
 import {parse} from 'yaml'
 import {Database} from '../../../src/autopilot/core/state/database.js'
-import {loadSqlite} from '../../../src/autopilot/core/state/sqlite.js'
 import {AutopilotState} from '../../../src/autopilot/core/state/state.js'
 import {EXIT_CODES} from '../../../src/domain/failure.js'
 import {answer} from '../../helpers/cli/transcript.js'
@@ -38,7 +37,7 @@ describe('autopilot remove, rename and uninstall', () => {
 
   /** Returns the service of each open problem of `photos`. */
   async function openProblems(): Promise<string[]> {
-    const database = expectOk(Database.open(at('state/autopilot.db'), await loadSqlite()))
+    const database = expectOk(Database.open(at('state/autopilot.db')))
     const {ledger} = new AutopilotState(database, Date.now, process.pid)
     const names = ledger.open().map(({subject}) => subject.name)
     database.close()

@@ -1,6 +1,6 @@
 import type {Command} from '@oclif/core'
 import {expect} from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {BaseCommand} from '../../../src/cli/base-command.js'
 import {commandConfig} from '../../helpers/cli/run-command.js'
 import {scaled} from '../../helpers/rounds/scale.js'

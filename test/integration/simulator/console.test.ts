@@ -53,7 +53,7 @@ describe('websockets of the simulator', () => {
       socket.once('close', () => resolve())
     })
     socket.on('error', () => {})
-    socket.on('data', (bytes) => {
+    socket.on('data', (bytes: Buffer) => {
       received = Buffer.concat([received, bytes])
     })
     const sees = async (text: string): Promise<void> => {

@@ -210,7 +210,7 @@ describe('top', () => {
         paint: undefined,
         read: async () => changes.shift() ?? sample(4000),
         signal: new AbortController().signal,
-        sleep: () => new Promise(setImmediate),
+        sleep: () => new Promise((resolve) => void setImmediate(resolve)),
       })
       expect(typist).to.include({isRaw: false, isListening: false})
       expect(typist.shown.startsWith('\u001B[?1049h\u001B[?25l\u001B[H')).to.equal(true)

@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {encodeForm, encodePath} from '../../../src/proxmox/encode.js'
 
 describe('encodePath', () => {
@@ -21,8 +21,8 @@ describe('encodePath', () => {
     it(`makes ${JSON.stringify(given)} ${expected ?? 'impossible'}`, () => expect(encodePath(given)).to.equal(expected))
   }
 
-  it('every path segment arrives unchanged, and none is split', () => {
-    fc.assert(
+  it('every path segment arrives unchanged, and none is split', async () => {
+    await fc.assert(
       fc.property(fc.string({minLength: 1, unit: 'binary'}), (text) => {
         const path = encodePath(`/storage/${text.replaceAll('/', '%2F')}/content`)
         const plain = text.replaceAll(/%2f/gi, '/')

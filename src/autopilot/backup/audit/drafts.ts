@@ -2,7 +2,6 @@ import {storageNamed, type AuditFacts} from '../../../domain/audit/facts.js'
 import {findingsOf, type AuditFinding, type Fault} from '../../../domain/audit/finding.js'
 import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
-import {groupBy} from '../../../domain/group-by.js'
 import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import {wasGuestLocked} from '../../../repositories/failure.js'
 import type {Autopilot} from '../../core/autopilot.js'
@@ -18,7 +17,7 @@ const MAX_MESSAGES = 3
 
 /** Builds one finding for each cause, with its message and next step. Saves nothing. */
 export function draftFindings(autopilot: Autopilot, faults: readonly Fault[], facts: AuditFacts): FindingDraft[] {
-  return [...groupBy(faults, causeOf)].map(([cause, group]) => {
+  return [...Map.groupBy(faults, causeOf)].map(([cause, group]) => {
     // A job can fail for several reasons at once. The worst comes first.
     const findings = findingsOf(group, facts.guests)
     const {code, severity} = findings[0]!

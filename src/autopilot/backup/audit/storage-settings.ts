@@ -1,5 +1,4 @@
 import {compact} from '../../../domain/compact.js'
-import {groupBy} from '../../../domain/group-by.js'
 import type {Guest} from '../../../domain/guest.js'
 import {guestsOfJob, type BackupJob} from '../../../domain/job/job.js'
 import type {Autopilot} from '../../core/autopilot.js'
@@ -41,7 +40,7 @@ export function storageSettingFindings(autopilot: Autopilot, {guests, isRemoved,
   }
 
   const drafts: FindingDraft[] = []
-  for (const group of groupBy(pinned, ({setting}) => setting.key).values()) {
+  for (const group of Map.groupBy(pinned, ({setting}) => setting.key).values()) {
     const {setting} = group[0]!
     if (isRemoved(setting.storage)) {
       drafts.push(removedFinding(setting))

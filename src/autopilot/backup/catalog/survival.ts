@@ -5,7 +5,6 @@
 
 import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
-import {groupBy} from '../../../domain/group-by.js'
 import {joinProse, prose, sentences, type Prose} from '../../../domain/text/advice.js'
 import {isLost, type Location, type Suspicion} from '../../core/settings/location.js'
 
@@ -238,11 +237,13 @@ function summaryOf(lostParts: readonly LostPart[], total: number): Prose | undef
   const counted = lostParts.filter(({state}) => state !== 'intended')
   if (counted.length === 0) return undefined
 
-  const causes = [...groupBy(counted, ({hint, reason}) => String(sentences(reason, hint))).values()].map((group) => {
-    const {hint, reason} = group[0]!
-    const names = group.map(({name, path}) => (path === undefined || path === name ? name : `${name} (${path})`))
-    const text = group.length === total ? reason : prose`${names.join(', ')}: ${reason}`
-    return hint === undefined ? text : sentences(text, hint)
-  })
+  const causes = [...Map.groupBy(counted, ({hint, reason}) => String(sentences(reason, hint))).values()].map(
+    (group) => {
+      const {hint, reason} = group[0]!
+      const names = group.map(({name, path}) => (path === undefined || path === name ? name : `${name} (${path})`))
+      const text = group.length === total ? reason : prose`${names.join(', ')}: ${reason}`
+      return hint === undefined ? text : sentences(text, hint)
+    },
+  )
   return joinProse(causes, '; ')
 }

@@ -1,7 +1,6 @@
 /** Lists every difference between two file lists. Unlike the rules for losses, it skips no caches and finds no moves. */
 
 import {defined} from '../../../domain/defined.js'
-import {groupBy} from '../../../domain/group-by.js'
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {FileEntry} from '../../core/state/catalog-records.js'
@@ -123,7 +122,7 @@ export function totalsByFolder(changes: readonly FileChange[], roots: readonly s
     return end < 0 ? parentOf(path) : path.slice(0, end)
   }
 
-  const folders = [...groupBy(changes, folderOf)].map(([path, files]) => ({path, ...totalsOf(files)}))
+  const folders = [...Map.groupBy(changes, folderOf)].map(([path, files]) => ({path, ...totalsOf(files)}))
   return folders.sort((a, b) => b.newBytes - a.newBytes || a.growthBytes - b.growthBytes)
 }
 

@@ -42,7 +42,6 @@ const current = new AsyncLocalStorage<Transfer>()
 
 /** Collects the progress of one backup, copy, restore or verification. */
 export class Transfer {
-  static #running = 0
   /**
    * The transfer's active progress meters, oldest first. Each stage, such as upload or verification, has its own meter,
    * so several meters may count the same bytes.
@@ -58,14 +57,7 @@ export class Transfer {
 
   /** Runs `work` so that every progress meter started inside it reports to this transfer. */
   async run<T>(work: () => PromiseLike<T>): Promise<T> {
-    Transfer.#running++
-    try {
-      return await current.run(this, async () => work())
-    } finally {
-      // Disable AsyncLocalStorage when no transfer runs, because before Node 24 it slows down every promise in the
-      // process.
-      if (--Transfer.#running === 0) current.disable()
-    }
+    return current.run(this, async () => work())
   }
 }
 

@@ -1,6 +1,5 @@
 import {compact} from '../../../domain/compact.js'
 import {dictionary} from '../../../domain/dictionary.js'
-import {groupBy} from '../../../domain/group-by.js'
 import {homelab, prose, type Advice} from '../../../domain/text/advice.js'
 import {counted, shortList, trimmedLines} from '../../../domain/text/lines.js'
 import {formatTimeWithZone} from '../../../domain/time/format.js'
@@ -148,7 +147,7 @@ export function highestSeverity(severities: readonly Severity[]): Severity {
 
 /** Groups notifications by their cause, such as all backups that failed because the same disk was full. */
 export function byCause<N extends Notification>(notifications: readonly N[]): N[][] {
-  const groups = groupBy(notifications, ({cause, event, id, phase}) =>
+  const groups = Map.groupBy(notifications, ({cause, event, id, phase}) =>
     cause === undefined ? id : `${phase} ${event} ${cause}`,
   )
   // The steps of a run end in any order.
@@ -200,7 +199,7 @@ function rankOf({event, severity, title = ''}: Notification): number {
 
 /** Returns one line for each kind of alert, such as `down: git, wiki`. */
 function overviewOf(notifications: readonly Notification[]): string {
-  const lines = [...groupBy(notifications, (notification) => stateOf(notification))].map(([state, alike]) => {
+  const lines = [...Map.groupBy(notifications, (notification) => stateOf(notification))].map(([state, alike]) => {
     const names = shortList([...new Set(alike.map(({service}) => service))], MAX_IN_OVERVIEW)
     return [state, names].filter(Boolean).join(': ')
   })

@@ -1,7 +1,6 @@
 import type {Retention} from '../../../domain/backup/retention.js'
 import {defined} from '../../../domain/defined.js'
 import {failure, type Failure} from '../../../domain/failure.js'
-import {groupBy} from '../../../domain/group-by.js'
 import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import type {AutopilotSettings, BackupSettings, DestinationSettings, ServiceSettings} from './settings.js'
 
@@ -76,7 +75,7 @@ export function scheduleOf({backup}: Pick<Destinations, 'backup'>, service: Serv
 /** Groups the services with backups by their schedule, apart from those that follow `backup.schedule`. */
 export function ownSchedules(settings: Pick<AutopilotSettings, 'backup' | 'services'>): Map<string, ServiceSettings[]> {
   const services = settings.services.filter((service) => service.backup && hasOwnSchedule(settings, service))
-  return groupBy(services, (service) => scheduleOf(settings, service))
+  return Map.groupBy(services, (service) => scheduleOf(settings, service))
 }
 
 export function hasOwnSchedule(settings: Pick<Destinations, 'backup'>, service: ServiceSettings): boolean {

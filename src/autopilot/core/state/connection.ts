@@ -1,10 +1,11 @@
 import fs from 'node:fs'
 import path from 'node:path'
+import {DatabaseSync} from 'node:sqlite'
 import {err, ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {upgradeSchema, type DatabaseFile, type Upgrade} from './migrations/migrate.js'
 import {SCHEMA, SCHEMA_VERSION} from './schema.js'
-import {errorText, pragma, versionOf, type Sqlite, type SqliteModule} from './sqlite.js'
+import {errorText, pragma, versionOf, type Sqlite} from './sqlite.js'
 
 export interface Connection extends Upgrade {
   readonly sqlite: Sqlite
@@ -23,13 +24,9 @@ interface OpenOptions extends Pick<DatabaseFile, 'isDaemon'> {
  * Opens or creates the database file. A damaged one is moved aside, and an older one is upgraded. A file written by a
  * newer version of the autopilot is left untouched.
  */
-export function openOnDisk(
-  file: string,
-  module: SqliteModule,
-  {busyMs, isDaemon}: OpenOptions,
-): Result<Connection, Failure> {
+export function openOnDisk(file: string, {busyMs, isDaemon}: OpenOptions): Result<Connection, Failure> {
   const connect = (): Sqlite => {
-    const sqlite = new module.DatabaseSync(file)
+    const sqlite = new DatabaseSync(file)
     sqlite.exec(`pragma busy_timeout = ${busyMs}`)
     return sqlite
   }
@@ -51,7 +48,7 @@ export function openOnDisk(
     const damaged = condition === 'damaged' ? moveDamagedFile(file) : undefined
     sqlite ??= connect()
     sqlite.exec('pragma journal_mode = wal; pragma synchronous = full; pragma temp_store = memory')
-    const upgrade = upgradeSchema(sqlite, {file, module, connect, isDaemon})
+    const upgrade = upgradeSchema(sqlite, {file, connect, isDaemon})
     if (upgrade.isOk()) return ok({sqlite, damaged, ...upgrade.value})
 
     sqlite.close()
@@ -64,8 +61,8 @@ export function openOnDisk(
   }
 }
 
-export function openTemporary(module: SqliteModule, outage: string): Connection {
-  const sqlite = new module.DatabaseSync(':memory:')
+export function openTemporary(outage: string): Connection {
+  const sqlite = new DatabaseSync(':memory:')
   sqlite.exec(`pragma temp_store = memory; ${SCHEMA}`)
   return {sqlite, outage}
 }

@@ -1,15 +1,16 @@
 import path from 'node:path'
-import {errorText, type Sqlite, type SqliteModule} from './sqlite.js'
+import {DatabaseSync} from 'node:sqlite'
+import {errorText, type Sqlite} from './sqlite.js'
 
 /**
  * Takes the daemon's lock on a state folder, until the returned connection is closed. Returns `held` if a daemon has the
  * lock, and undefined if the lock file cannot be created.
  */
-export function takeDaemonLock(module: SqliteModule, folder: string): Sqlite | 'held' | undefined {
+export function takeDaemonLock(folder: string): Sqlite | 'held' | undefined {
   let lock: Sqlite | undefined
   try {
     // Node.js has no file locks. SQLite holds one for as long as a write transaction is open.
-    lock = new module.DatabaseSync(path.join(folder, 'daemon.lock'))
+    lock = new DatabaseSync(path.join(folder, 'daemon.lock'))
     lock.exec('pragma journal_mode = memory; begin immediate')
     return lock
   } catch (error) {

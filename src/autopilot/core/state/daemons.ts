@@ -5,7 +5,7 @@ import {isLoopbackHost} from '../../../domain/shell/simulation.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
 import {takeDaemonLock} from './daemon-lock.js'
 import {parseJson, type Database} from './database.js'
-import {loadSqlite, type Sqlite} from './sqlite.js'
+import type {Sqlite} from './sqlite.js'
 import {StoredValue, type ValueStore} from './stored-value.js'
 
 /** Where a running daemon serves its dashboard. */
@@ -49,9 +49,8 @@ export class DaemonRecords {
    * Locks the state folder until this daemon stops. A file lock also works between Docker containers, which cannot see
    * each other's processes. Fails with `conflict` if another daemon holds the lock.
    */
-  async lock(folder: string): Promise<Result<void, Failure>> {
-    const sqlite = await loadSqlite()
-    const lock = sqlite && takeDaemonLock(sqlite, folder)
+  lock(folder: string): Result<void, Failure> {
+    const lock = takeDaemonLock(folder)
     // If the lock file cannot be created, for example on a full disk, start anyway so that backups keep running.
     if (lock !== 'held') {
       this.#lock = lock

@@ -1,21 +1,12 @@
 import {err, ok, type Result} from 'neverthrow'
-import {fail, failure, type Failure} from '../../../domain/failure.js'
+import {failure, type Failure} from '../../../domain/failure.js'
 import {jsonOf} from '../../../domain/unknown-value.js'
 import {openOnDisk, openTemporary, type Connection} from './connection.js'
 import {QueryCache} from './query-cache.js'
 import {SCHEMA_VERSION} from './schema.js'
-import {
-  callSqlite,
-  errorText,
-  inTransaction,
-  SqliteError,
-  tablesOf,
-  type Row,
-  type SqliteModule,
-  type Statement,
-} from './sqlite.js'
+import {callSqlite, errorText, inTransaction, SqliteError, tablesOf, type Row, type Statement} from './sqlite.js'
 
-export type {Row, SqliteModule}
+export type {Row}
 
 /**
  * How long an SQL statement waits for another process's transaction. A process that can fall back to an in-memory
@@ -33,35 +24,23 @@ export class Database {
 
   private constructor(
     private readonly file: string,
-    private readonly module: SqliteModule,
     private connection: Connection,
     private readonly onFallback: ((problem: Failure) => void) | undefined,
   ) {}
 
   /**
-   * Opens the state database in a file, and migrates that of an older version. Fails with `not-supported` if Node has no
-   * SQLite or a newer homelab wrote the file, and with `locked` while an older homelab uses it. Other errors give
-   * `unexpected`.
+   * Opens the state database in a file, and migrates that of an older version. Fails with `not-supported` if a newer
+   * homelab wrote the file, and with `locked` while an older homelab uses it. Other errors give `unexpected`.
    * @param onFallback if given, an empty temporary database takes over whenever the file becomes unusable, and this callback
    * gets the reason
    */
-  static open(
-    file: string,
-    module: SqliteModule | undefined,
-    onFallback?: (problem: Failure) => void,
-  ): Result<Database, Failure> {
-    if (module === undefined) {
-      return fail('not-supported', 'this version of Node has no SQLite', {
-        hint: 'Use Node 22.13 or later, or install homelab again with the npm option --include=optional.',
-      })
-    }
-
-    const opened = openOnDisk(file, module, {busyMs: onFallback ? BUSY_MS.withFallback : BUSY_MS.withoutFallback})
-    if (opened.isOk()) return ok(new Database(file, module, opened.value, onFallback))
+  static open(file: string, onFallback?: (problem: Failure) => void): Result<Database, Failure> {
+    const opened = openOnDisk(file, {busyMs: onFallback ? BUSY_MS.withFallback : BUSY_MS.withoutFallback})
+    if (opened.isOk()) return ok(new Database(file, opened.value, onFallback))
     if (onFallback === undefined) return err(opened.error)
 
     onFallback(opened.error)
-    return ok(new Database(file, module, openTemporary(module, opened.error.message), onFallback))
+    return ok(new Database(file, openTemporary(opened.error.message), onFallback))
   }
 
   /** The path to which the database file was moved, if it was damaged and has been replaced by an empty one. */
@@ -155,7 +134,7 @@ export class Database {
   reconnect(): void {
     if (!this.isTemporary) return
 
-    const opened = openOnDisk(this.file, this.module, {busyMs: BUSY_MS.reconnect, isDaemon: true})
+    const opened = openOnDisk(this.file, {busyMs: BUSY_MS.reconnect, isDaemon: true})
     if (opened.isErr()) return
 
     const disk = opened.value.sqlite
@@ -197,7 +176,7 @@ export class Database {
 
       const outage = `cannot use ${this.file}: ${errorText(error)}`
       this.close()
-      this.connection = openTemporary(this.module, outage)
+      this.connection = openTemporary(outage)
       this.onFallback(failure('unexpected', outage))
       return work()
     }

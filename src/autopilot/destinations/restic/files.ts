@@ -3,7 +3,6 @@ import {err, ok, Result, ResultAsync, safeTry} from 'neverthrow'
 import * as z from 'zod/mini'
 import {defined} from '../../../domain/defined.js'
 import type {Failure} from '../../../domain/failure.js'
-import {groupBy} from '../../../domain/group-by.js'
 import {ByteReader} from '../../../domain/shell/byte-reader.js'
 import {sinkFailure, type Sink, type SnapshotEntry} from '../../core/drivers/payload.js'
 import {literalPattern} from '../../core/programs/exclude-patterns.js'
@@ -168,7 +167,7 @@ export function findHardLinks(find: Commands['find']): ResultAsync<ByteString[][
     const linked: SnapshotEntry[] = []
     for (const node of nodesIn(found)) if (node.inode !== undefined) linked.push(node)
 
-    return [...groupBy(linked, ({inode, size}) => `${inode} ${size}`).values()].map((nodes) =>
+    return [...Map.groupBy(linked, ({inode, size}) => `${inode} ${size}`).values()].map((nodes) =>
       nodes.map(({path}) => path),
     )
   }

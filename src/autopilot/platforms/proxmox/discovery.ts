@@ -3,7 +3,6 @@ import type {ClusterResources} from '../../../domain/cluster/resources.js'
 import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
 import {failAsync, type Failure} from '../../../domain/failure.js'
-import {groupBy} from '../../../domain/group-by.js'
 import {byVmid, type Guest} from '../../../domain/guest.js'
 import {isNameUnknown} from '../../../domain/guest/nameless.js'
 import {AUTOPILOT_TEST_VMIDS} from '../../../domain/restore-test/test-guest.js'
@@ -220,6 +219,6 @@ function draftForFile(facts: DraftFacts, backup: BackupSettings, listed: readonl
 
 function mainJobStorage(coverage: JobCoverage | undefined): string | undefined {
   const jobs = compact([...(coverage?.jobs.values() ?? [])].map(([mostFrequent]) => mostFrequent))
-  const byStorage = [...groupBy(jobs, ({storage}) => storage).values()]
+  const byStorage = [...Map.groupBy(jobs, ({storage}) => storage).values()]
   return byStorage.sort((a, b) => b.length - a.length)[0]?.[0]?.storage
 }

@@ -3,7 +3,6 @@
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {compact} from '../../../domain/compact.js'
 import {fail, failAsync, type Failure} from '../../../domain/failure.js'
-import {groupBy} from '../../../domain/group-by.js'
 import {shellScript} from '../../../domain/shell/script.js'
 import {formatTime} from '../../../domain/time/format.js'
 import {isTrusted, shortBackupId} from '../../backup/catalog/selection.js'
@@ -183,7 +182,7 @@ async function replicasByRun(
   }
 
   const trustedFirst = found.toSorted((a, b) => Number(isTrusted(b)) - Number(isTrusted(a)))
-  const runs = [...groupBy(trustedFirst, ({run}) => run).values()]
+  const runs = [...Map.groupBy(trustedFirst, ({run}) => run).values()]
   return {
     runs: runs.sort(([a], [b]) => Number(isExternalBackup(a!)) - Number(isExternalBackup(b!)) || b!.time - a!.time),
     gaps,

@@ -9,7 +9,6 @@ import {isUsable} from '../../../domain/backup/coverage.js'
 import {parseSavedConfig} from '../../../domain/backup/saved-config.js'
 import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
-import {groupBy} from '../../../domain/group-by.js'
 import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import {BackupRepository} from '../../../repositories/storage/backups.js'
 import {maxBackupAge, maxReplicaAge} from '../../backup/catalog/schedule.js'
@@ -100,7 +99,7 @@ export class Candidates {
 
     const ids = new Set(known.flatMap(({backups}) => backups.map(({id}) => id)))
     const others = (await this.onOtherStorages(service)).filter(({id}) => !ids.has(id))
-    const byStorage = groupBy(others, ({id}) => parseBackupVolume(id)?.storage ?? '')
+    const byStorage = Map.groupBy(others, ({id}) => parseBackupVolume(id)?.storage ?? '')
     return [...known, ...[...byStorage].map(([name, backups]) => ({name, backups}))]
   }
 

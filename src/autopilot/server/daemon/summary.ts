@@ -1,5 +1,4 @@
 import {compact} from '../../../domain/compact.js'
-import {groupBy} from '../../../domain/group-by.js'
 import {homelab} from '../../../domain/text/advice.js'
 import {counted, firstLineOf} from '../../../domain/text/lines.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
@@ -129,7 +128,7 @@ function updateLines(rows: readonly UpdateSummary[]): string[] {
     .map(({name, security = 0, updates}) => `${name} (${updates}${security > 0 ? `, ${security} for security` : ''})`)
   const newerTags = rows.flatMap(({name, newerTags: texts}) => texts.map((text) => `${name}: ${text}`))
   const skipped = rows.filter(({reason}) => reason !== undefined)
-  const unchecked = [...groupBy(skipped, ({reason = ''}) => firstLineOf(reason))].map(
+  const unchecked = [...Map.groupBy(skipped, ({reason = ''}) => firstLineOf(reason))].map(
     ([reason, same]) => `${nameList(same.map(({name}) => name))}: ${reason}`,
   )
   return [

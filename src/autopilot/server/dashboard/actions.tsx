@@ -77,7 +77,7 @@ export function addActions(app: Hono, autopilot: Autopilot, pages: Pages): void 
   }
 
   app.get('/services/:name/do/:action', async (c) =>
-    (await planned(c, c.req.query())).match(
+    (await planned(c, c.req.query() as Record<string, string>)).match(
       (found) => showPlan(c, found),
       (failed) => showError(c, failed),
     ),

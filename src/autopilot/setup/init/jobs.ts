@@ -1,6 +1,5 @@
 import {ok} from 'neverthrow'
 import {compact} from '../../../domain/compact.js'
-import {groupBy} from '../../../domain/group-by.js'
 import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import {counted} from '../../../domain/text/lines.js'
 import {LAST_JOB} from '../../backup/catalog/audited.js'
@@ -33,7 +32,7 @@ export function scheduleText(
 /** Describes the existing backup jobs, and what the autopilot will do with their backups. Empty without jobs. */
 export function jobLines({coverage, services}: AutopilotDraft): string[] {
   const jobs = compact(services.map(({job}) => job))
-  const lines = [...groupBy(jobs, ({id, storage}) => `${id} ${storage}`).values()].map((group) => {
+  const lines = [...Map.groupBy(jobs, ({id, storage}) => `${id} ${storage}`).values()].map((group) => {
     const {id, schedule, storage} = group[0]!
     return `Job ${id} backs up ${counted(group.length, 'guest')} to ${storage} ${whenText(schedule)}.`
   })

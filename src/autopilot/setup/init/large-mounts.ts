@@ -1,5 +1,4 @@
 import type {Answers, Question} from '../../../cli/terminal/questions.js'
-import {groupBy} from '../../../domain/group-by.js'
 import {formatSize} from '../../../domain/text/size.js'
 import {literalPattern} from '../../core/programs/exclude-patterns.js'
 import {isWithin, outermost} from '../../core/programs/paths.js'
@@ -37,7 +36,7 @@ export function largeMounts(services: readonly MeasuredService[], freeBytes = In
     .sort((a, b) => b.sizeBytes - a.sizeBytes)
   const large: LargeMount[] = []
   let remaining = services
-  for (const [path, users] of groupBy(uses, (use) => use.path)) {
+  for (const [path, users] of Map.groupBy(uses, (use) => use.path)) {
     const {sizeBytes} = users[0]!
     const isTooLarge = totalBytes(remaining) > freeBytes
     if (!isTooLarge && sizeBytes < LARGE_BYTES) break

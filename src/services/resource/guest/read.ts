@@ -131,16 +131,14 @@ export function hiddenPool(
  */
 export function guestComparer(reader: ClusterReader, type: GuestType): ResultAsync<Comparer, Failure> {
   const parameters = reader.api.parameters(`PUT /nodes/{node}/${type}/{vmid}/config`)
-  return (
-    reader
-      .object('/cluster/options')
-      // Before release 7.3, which introduced tag styles, reading the options needs a privilege.
-      .orElse((cause) => (cause.kind === 'permission' ? ok(dictionary({})) : err(cause)))
-      .map((options): Comparer => {
-        const tagStyle = textOf(settingsFrom(options, (key) => key === 'tag-style')['tag-style'])
-        // White space in a variable counts.
-        return (key, value) =>
-          key === 'env' ? textOf(value) : parameters.canonical(key, normalized(type, key, value, tagStyle))
-      })
-  )
+  return reader
+    .object('/cluster/options')
+    // Before release 7.3, which introduced tag styles, reading the options needs a privilege.
+    .orElse((cause) => (cause.kind === 'permission' ? ok(dictionary({})) : err(cause)))
+    .map((options): Comparer => {
+      const tagStyle = textOf(settingsFrom(options, (key) => key === 'tag-style')['tag-style'])
+      // White space in a variable counts.
+      return (key, value) =>
+        key === 'env' ? textOf(value) : parameters.canonical(key, normalized(type, key, value, tagStyle))
+    })
 }

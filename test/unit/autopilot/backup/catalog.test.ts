@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {noticeExpiry, reconcile} from '../../../../src/autopilot/backup/catalog/findings.js'
 import {expiredReplicas} from '../../../../src/autopilot/backup/catalog/retention.js'
 import {selectBackup} from '../../../../src/autopilot/backup/catalog/selection.js'
@@ -50,20 +50,20 @@ const isMatchingRead = (seen: Observation): boolean =>
 const stateAfter = (...seen: readonly Observation[]) => verdict({receipt: RECEIPT, observations: seen}, NOW).condition
 
 describe('the verdict on a replica', () => {
-  it('a damaged replica becomes ok only after a read that matches its receipt', () => {
+  it('a damaged replica becomes ok only after a read that matches its receipt', async () => {
     const property = fc.property(observations, observations, (before, after) => {
       const withoutMatch = after.filter((seen) => !isMatchingRead(seen))
       expect(stateAfter(...before, DAMAGED, ...withoutMatch, SCANNED)).to.be.oneOf(['damaged', 'missing'])
       expect(stateAfter(...before, DAMAGED, ...withoutMatch, {...READ, kind: 'listed'}, READ, SCANNED)).to.equal('ok')
     })
-    fc.assert(property, SEEDED)
+    await fc.assert(property, SEEDED)
   })
 
-  it('a replica that was only listed is never ok', () => {
+  it('a replica that was only listed is never ok', async () => {
     const property = fc.property(observations, (seen) => {
       expect(stateAfter(...seen.filter(({kind}) => kind !== 'read'), SCANNED)).not.to.equal('ok')
     })
-    fc.assert(property, SEEDED)
+    await fc.assert(property, SEEDED)
   })
 
   it('a replica that someone has written to is unverified until it is read again', () => {
@@ -97,7 +97,7 @@ describe('the verdict on a replica', () => {
       const [stored] = catalog.replicas(target)
       expect(assess(stored!).condition).to.equal(assess({receipt: RECEIPT, observations: seen}).condition)
     })
-    fc.assert(property, {...SEEDED, numRuns: 150})
+    await fc.assert(property, {...SEEDED, numRuns: 150})
   })
 })
 
@@ -149,7 +149,7 @@ describe('retention', () => {
     expect(expired(52, 50, 26, 2, 1)).to.deep.equal(['b52', 'b50'])
   })
 
-  it('retention never deletes a held backup or the newest good one', () => {
+  it('retention never deletes a held backup or the newest good one', async () => {
     const property = fc.property(replicas, retention, fc.array(fc.nat()), (all, keep, picks) => {
       const held = picks.flatMap((pick) => all[pick % all.length] ?? [])
       const rules = {retention: keep, timeZone: 'UTC', until: NOW, holds: held.map(({receipt}) => receipt)}
@@ -158,10 +158,10 @@ describe('retention', () => {
       const newestUsable = newestOf(all.filter((replica) => isUsable(assess(replica))))
       for (const kept of [...held, newestIntact, newestUsable]) expect(expired).not.to.include(kept)
     })
-    fc.assert(property, SEEDED)
+    await fc.assert(property, SEEDED)
   })
 
-  it('a destination that lacks the held backup keeps its newest usable one from before', () => {
+  it('a destination that lacks the held backup keeps its newest usable one from before', async () => {
     const property = fc.property(replicas, retention, holds, (all, keep, held) => {
       const expired = expiredReplicas(all, {retention: keep, timeZone: 'UTC', until: NOW, holds: held})
       for (const {time} of held) {
@@ -169,19 +169,19 @@ describe('retention', () => {
         expect(expired).not.to.include(newestOf(earlier))
       }
     })
-    fc.assert(property, SEEDED)
+    await fc.assert(property, SEEDED)
   })
 
-  it('nothing expires in a damaged repository while it is unknown which backups are intact', () => {
+  it('nothing expires in a damaged repository while it is unknown which backups are intact', async () => {
     const suspect: Observation = {...READ, kind: 'listed', damage: {message: 'bad', isUncertain: true}}
     const property = fc.property(replicas, retention, (all, keep) => {
       const listed = all.map((replica) => ({...replica, observations: [...replica.observations, suspect]}))
       expect(expiredReplicas(listed, {retention: keep, timeZone: 'UTC', until: NOW, holds: []})).to.deep.equal([])
     })
-    fc.assert(property, SEEDED)
+    await fc.assert(property, SEEDED)
   })
 
-  it('damaged backups never displace good ones, and a hold costs only one extra backup', () => {
+  it('damaged backups never displace good ones, and a hold costs only one extra backup', async () => {
     const property = fc.property(replicas, holds, (all, held) => {
       const good = all.filter((replica) => assess(replica).condition === 'ok')
       const rules = {retention: {last: 2}, timeZone: 'UTC', until: NOW, holds: held}
@@ -189,7 +189,7 @@ describe('retention', () => {
       const kept = good.filter((replica) => !expired.includes(replica)).length
       expect(kept).to.be.within(Math.min(2, good.length), 2 + held.length)
     })
-    fc.assert(property, SEEDED)
+    await fc.assert(property, SEEDED)
   })
 })
 

@@ -7,7 +7,6 @@ import {monitored} from '../../../../src/autopilot/core/settings/monitored.js'
 import {Catalog} from '../../../../src/autopilot/core/state/catalog.js'
 import {Database, type Row} from '../../../../src/autopilot/core/state/database.js'
 import {HealthRecords} from '../../../../src/autopilot/core/state/health-records.js'
-import {loadSqlite} from '../../../../src/autopilot/core/state/sqlite.js'
 import {currentHealth} from '../../../../src/autopilot/monitoring/current-health.js'
 import {DEFAULTS} from '../../../helpers/autopilot/autopilot-settings.js'
 import {DAY_MS, HOUR_MS, JobLab, MINUTE_MS, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
@@ -31,8 +30,8 @@ describe('disk writes of the daemon', () => {
 
   beforeEach(async () => {
     folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-writes-'))
-    database = expectOk(Database.open(path.join(folder, 'autopilot.db'), await loadSqlite()))
-    other = expectOk(Database.open(path.join(folder, 'autopilot.db'), await loadSqlite()))
+    database = expectOk(Database.open(path.join(folder, 'autopilot.db')))
+    other = expectOk(Database.open(path.join(folder, 'autopilot.db')))
     database.get('pragma synchronous = off')
     database.get('pragma wal_autocheckpoint = 0')
     health = new HealthRecords(database)

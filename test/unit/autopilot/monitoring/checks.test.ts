@@ -3,7 +3,7 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {expect} from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {NO_SYSTEMD, systemCheck} from '../../../../src/autopilot/monitoring/checks/systemd.js'
 import {testGuestName} from '../../../../src/domain/restore-test/test-guest.js'
 import {dangers, guests, isolationTrial} from './isolation-trials.js'
@@ -11,9 +11,9 @@ import {dangers, guests, isolationTrial} from './isolation-trials.js'
 const RUNS = Number(process.env['ISOLATION_RUNS'] ?? 1000)
 
 describe('restore tests', () => {
-  it(`a restore test never starts a guest that is connected to anything (${RUNS} guests)`, () => {
+  it(`a restore test never starts a guest that is connected to anything (${RUNS} guests)`, async () => {
     let started = 0
-    fc.assert(
+    await fc.assert(
       fc.property(guests, ({saved, type}) => {
         const {config, starts} = isolationTrial(type, saved, true)
         if (!starts) return
@@ -27,8 +27,8 @@ describe('restore tests', () => {
     expect(started).to.be.greaterThan(RUNS / 5)
   })
 
-  it(`a restore test detects a server that ignores the isolation settings (${RUNS} guests)`, () => {
-    fc.assert(
+  it(`a restore test detects a server that ignores the isolation settings (${RUNS} guests)`, async () => {
+    await fc.assert(
       fc.property(guests, ({saved, type}) => {
         const {config, starts} = isolationTrial(type, saved, false)
         if (starts) expect(dangers(config)).to.deep.equal([])

@@ -1,4 +1,4 @@
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {planRestore} from '../../../../src/domain/backup/restore-plan.js'
 import {parseSavedConfig} from '../../../../src/domain/backup/saved-config.js'
 import type {GuestType} from '../../../../src/domain/guest.js'

@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {Hono} from 'hono'
 import {ok, okAsync, type Result} from 'neverthrow'
 import {backupToRestore, type RestoreCommand} from '../../../../src/autopilot/cli/chosen-backup.js'

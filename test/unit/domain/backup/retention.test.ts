@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   decideRetention,
   formatRetention,
@@ -92,9 +92,9 @@ describe('retention', () => {
     expect(marks(turn, 'keep-weekly=9')).to.equal('k.kk')
   })
 
-  it('retention matches its definition on 1000 random inventories', () => {
+  it('retention matches its definition on 1000 random inventories', async () => {
     const seen = new Set<string>()
-    fc.assert(
+    await fc.assert(
       fc.property(prunings, ({items, keep, zone}) => {
         const decided = decideRetention(items, keep, zone.name).map(({mark}) => mark)
         for (const mark of decided) seen.add(mark)

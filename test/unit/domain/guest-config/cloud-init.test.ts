@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {parse} from 'yaml'
 import {
   cloudInitValues,
@@ -28,14 +28,14 @@ describe('cloud-init values', () => {
     expect(decodeSshKeys('100%')).to.equal('100%')
   })
 
-  it('keeps the user-data valid YAML, whatever the comment of a key holds', () => {
+  it('keeps the user-data valid YAML, whatever the comment of a key holds', async () => {
     const key = ED25519.split(' ').slice(0, 2).join(' ')
     // As Proxmox VE writes it.
     const userData = (comment: string) =>
       parse(`ssh_authorized_keys:\n  - ${decodeSshKeys(values({sshKeys: [`${key} ${comment}`]}).sshkeys ?? '')}\n`)
     const said = (comment: string) => userData(comment).ssh_authorized_keys[0]
     expect(said('ann@pc: work #1 "a" & \'b\' ::')).to.equal(`${key} ann@pc work 1 "a" & 'b'`)
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.string({unit: fc.constantFrom(...': #"\'&*!|>%@`{}[],-?\t\u0001\u0085ä'.split(''), 'x')}),
         (comment) => {

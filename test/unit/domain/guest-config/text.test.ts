@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {formatConfigText, parseConfigText} from '../../../../src/domain/guest-config/text.js'
 import {expectErr, expectOk} from '../../../helpers/result.js'
 
@@ -24,9 +24,9 @@ describe('configuration as text', () => {
     expect(expectOk(parseConfigText(text))).to.deep.equal({cores: '4', description: 'one\n\ntwo', name: 'web'})
   })
 
-  it('the config text round-trips', () => {
+  it('the config text round-trips', async () => {
     const line = fc.string({minLength: 1, maxLength: 12}).filter((text) => text.trim() === text && !/[\r\n]/.test(text))
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.dictionary(fc.stringMatching(/^[a-z]{2,6}x$/), fc.array(line, {minLength: 1, maxLength: 4})),
         (lines) => {

@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   parseNics,
   chooseAddresses,
@@ -134,8 +134,8 @@ describe('chooseAddresses', () => {
     {requiredKeys: []},
   )
 
-  it('returns only addresses that match the request and that the guest has', () => {
-    fc.assert(
+  it('returns only addresses that match the request and that the guest has', async () => {
+    await fc.assert(
       fc.property(fc.array(someInterface, {maxLength: 6}), request, (interfaces, wished) => {
         const all = new Set(interfaces.flatMap(({addresses}) => addresses))
         for (const {address, family, interface: on, net} of chooseAddresses(interfaces, cards, 'agent', wished)) {
@@ -153,8 +153,8 @@ describe('chooseAddresses', () => {
     )
   })
 
-  it('does not depend on the order in which the guest lists its interfaces, as long as cards differ', () => {
-    fc.assert(
+  it('does not depend on the order in which the guest lists its interfaces, as long as cards differ', async () => {
+    await fc.assert(
       fc.property(fc.shuffledSubarray(inside, {minLength: inside.length}), (shuffled) => {
         expect(chosen({}, shuffled)).to.deep.equal(chosen())
       }),

@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   checkVmid,
   chooseVmid,
@@ -21,8 +21,8 @@ describe('VMIDs', () => {
     expect(chooseVmid(104, 0, new Set([100]), DEFAULT_VMID_RANGE, () => 0.99)).to.equal(104)
   })
 
-  it('after a collision picks a free one of the range, whatever the odds', () => {
-    fc.assert(
+  it('after a collision picks a free one of the range, whatever the odds', async () => {
+    await fc.assert(
       fc.property(
         fc.integer({min: 100, max: 130}),
         fc.integer({min: 1, max: 40}),

@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type {ClusterResources} from '../../../../src/domain/cluster/resources.js'
 import type {Guest} from '../../../../src/domain/guest.js'
 import type {ClusterNode} from '../../../../src/domain/node/node.js'
@@ -159,14 +159,14 @@ describe('placement of a clone', () => {
     expect(place(201).rejected).to.deep.equal([{node: 'a', reason: 'no free VMID from 200 to 201', lacks: 'vmids'}])
   })
 
-  it('never breaks a hard constraint, and forgets no node', () => {
+  it('never breaks a hard constraint, and forgets no node', async () => {
     const anyNode = fc.record({
       free: fc.integer({min: 0, max: 15}),
       status: fc.constantFrom('online' as const, 'offline' as const, 'unknown' as const),
       shared: fc.boolean(),
       copy: fc.boolean(),
     })
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(anyNode, {minLength: 1, maxLength: 8}), fc.integer({min: 1, max: 6}), (specs, need) => {
         const nodes = specs.map((spec, i) => node(`n${i}`, spec.free, spec.status))
         const copies = specs.flatMap((spec, i) => (spec.copy ? [template(`n${i}`, 9000 + i)] : []))

@@ -1,6 +1,6 @@
 import net from 'node:net'
 import {expect} from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   contains,
   isLinkLocal,
@@ -18,7 +18,7 @@ describe('parseIp', () => {
     }
   })
 
-  it('accepts the same addresses as the operating system', () => {
+  it('accepts the same addresses as the operating system', async () => {
     const odd = fc.constantFrom(
       '1.2.3',
       '1.2.3.4.5',
@@ -35,7 +35,7 @@ describe('parseIp', () => {
       '1:2:3:4:5:6:7::',
       '',
     )
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.oneof(fc.ipV4(), fc.ipV6(), odd, fc.string({maxLength: 12, unit: fc.constantFrom(...'0123456789abf:.')})),
         (text) => {
@@ -63,8 +63,8 @@ describe('parseCidr', () => {
     }
   })
 
-  it('network membership agrees with node:net', () => {
-    fc.assert(
+  it('network membership agrees with node:net', async () => {
+    await fc.assert(
       fc.property(fc.ipV4(), fc.ipV4(), fc.integer({min: 0, max: 32}), (network, address, prefix) => {
         const list = new net.BlockList()
         list.addSubnet(network, prefix, 'ipv4')

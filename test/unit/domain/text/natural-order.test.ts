@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {naturalOrder} from '../../../../src/domain/text/natural-order.js'
 
 describe('natural order', () => {
@@ -23,9 +23,9 @@ describe('natural order', () => {
     expect(naturalOrder(undefined, null)).to.equal(0)
   })
 
-  it('natural order is antisymmetric and transitive', () => {
+  it('natural order is antisymmetric and transitive', async () => {
     const value = fc.oneof(fc.string(), fc.nat(), fc.constant(undefined))
-    fc.assert(
+    await fc.assert(
       fc.property(value, value, value, (a, b, c) => {
         expect(Math.sign(naturalOrder(a, b)) + Math.sign(naturalOrder(b, a))).to.equal(0)
         if (naturalOrder(a, b) <= 0 && naturalOrder(b, c) <= 0) expect(naturalOrder(a, c)).to.be.at.most(0)

@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   formatPropertyString,
   parsePropertyString,
@@ -35,9 +35,9 @@ describe('property strings', () => {
     expect(formatPropertyString(values, {defaultKey: 'file'})).to.equal('local:8,ssd=1,iops=100')
   })
 
-  it('property strings round-trip', () => {
+  it('property strings round-trip', async () => {
     const text = fc.string({minLength: 1}).filter((part) => !/[,=]/.test(part) && part.trim() !== '')
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uniqueArray(fc.tuple(text, text), {selector: ([key]) => key}), (entries) => {
         expect([...parsePropertyString(formatPropertyString(entries))]).to.deep.equal(entries)
       }),

@@ -1,6 +1,6 @@
 import {spawnSync} from 'node:child_process'
 import {expect} from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {agentCommand, isPlainWord, shellLine} from '../../../../src/domain/text/shell-words.js'
 
 const odd = [
@@ -64,8 +64,8 @@ const nulEnded = (all: readonly (readonly string[])[]) =>
     .join('')
 
 describe('shellLine', () => {
-  it('every argument passes through a shell unchanged', () => {
-    fc.assert(
+  it('every argument passes through a shell unchanged', async () => {
+    await fc.assert(
       fc.property(lists, (all) => {
         expect(runLines(all.map((list) => shellLine([...PRINT, ...list])))).to.equal(nulEnded(all))
       }),
@@ -73,8 +73,8 @@ describe('shellLine', () => {
     )
   })
 
-  it('every argument passes through two shells unchanged, as for a container', () => {
-    fc.assert(
+  it('every argument passes through two shells unchanged, as for a container', async () => {
+    await fc.assert(
       fc.property(lists, (all) => {
         const inner = all.map((list) => shellLine([...PRINT, ...list])).join('\n')
         expect(runLines([shellLine(['sh', '-c', inner])])).to.equal(nulEnded(all))
@@ -95,8 +95,8 @@ describe('agentCommand', () => {
     expect(agentCommand(['echo', "it's", '$HOME', '%s', '\n'])).to.deep.equal(['echo', "it's", '$HOME', '%s', '\n'])
   })
 
-  it('the agent gets only plain words, which a shell expands to the original arguments', () => {
-    fc.assert(
+  it('the agent gets only plain words, which a shell expands to the original arguments', async () => {
+    await fc.assert(
       fc.property(lists, (all) => {
         const commands = all.map((list) => agentCommand([...PRINT, ...list]))
         expect(commands.flat().every((each) => isPlainWord(each))).to.equal(true)

@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {formatSize, parseRate, parseSize} from '../../../../src/domain/text/size.js'
 import {expectErr, expectOk} from '../../../helpers/result.js'
 
@@ -46,8 +46,8 @@ describe('size', () => {
     })
   }
 
-  it('a size round-trips unless it was rounded', () => {
-    fc.assert(
+  it('a size round-trips unless it was rounded', async () => {
+    await fc.assert(
       fc.property(fc.integer({min: 1, max: 1023}), fc.constantFrom(0, 1, 2, 3, 4), (count, power) => {
         const bytes = count * 1024 ** power
         expect(expectOk(parseSize(formatSize(bytes)))).to.equal(bytes)

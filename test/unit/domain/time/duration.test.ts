@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {
   DAY_MS,
   formatDuration,
@@ -74,8 +74,8 @@ describe('duration', () => {
     expect(ages).to.deep.equal([360_000, 5_400_000, 390_000])
   })
 
-  it('reads back whole seconds, minutes and hours', () => {
-    fc.assert(
+  it('reads back whole seconds, minutes and hours', async () => {
+    await fc.assert(
       fc.property(fc.nat(1000), fc.nat(59), fc.nat(59), (h, m, s) => {
         expect(expectOk(parseDuration(`${h}h${m}m${s}s`))).to.equal(((h * 60 + m) * 60 + s) * 1000)
       }),

@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {loadSchema} from '../../../../src/schema/schema.js'
 import {live, operations, type Operation} from '../../../helpers/proxmox/random-operations.js'
 

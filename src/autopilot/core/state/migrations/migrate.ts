@@ -3,7 +3,7 @@ import path from 'node:path'
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import {SCHEMA, SCHEMA_VERSION} from '../schema.js'
-import {errorText, inTransaction, tablesOf, versionOf, type Sqlite, type SqliteModule} from '../sqlite.js'
+import {errorText, inTransaction, tablesOf, versionOf, type Sqlite} from '../sqlite.js'
 import {checkUnused} from './older-program.js'
 import {migrateTo25} from './to-25.js'
 
@@ -15,7 +15,6 @@ const STEPS: readonly ((sqlite: Sqlite) => void)[] = [migrateTo25]
 
 export interface DatabaseFile {
   readonly file: string
-  readonly module: SqliteModule
   /** Opens another connection to the file. */
   connect(this: void): Sqlite
   /** True if this process holds the daemon's lock on the state folder. */

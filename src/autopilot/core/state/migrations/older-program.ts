@@ -4,11 +4,10 @@ import {bootId, isAlive} from '../../../../config/process/identity.js'
 import {defined} from '../../../../domain/defined.js'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import {takeDaemonLock} from '../daemon-lock.js'
-import type {Row, Sqlite, SqliteModule} from '../sqlite.js'
+import type {Row, Sqlite} from '../sqlite.js'
 
 interface Source {
   readonly file: string
-  readonly module: SqliteModule
   readonly isDaemon?: boolean | undefined
 }
 
@@ -50,10 +49,10 @@ function processIdOf(holders: readonly string[]): number | undefined {
  * The processes of another container look dead, but its lock on the state folder holds. The lock alone proves nothing,
  * because the daemon of another config file may have it.
  */
-function runsInOtherContainer(daemons: readonly string[], {file, isDaemon, module}: Source): boolean {
+function runsInOtherContainer(daemons: readonly string[], {file, isDaemon}: Source): boolean {
   if (isDaemon === true || !daemons.some((holder) => holder.endsWith(bootId()))) return false
 
-  const lock = takeDaemonLock(module, path.dirname(file))
+  const lock = takeDaemonLock(path.dirname(file))
   if (lock === 'held') return true
 
   lock?.close()

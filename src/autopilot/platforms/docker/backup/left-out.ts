@@ -1,6 +1,5 @@
 /** What a Docker service needs besides its files, and no backup holds: images, and data in a container's own layer. */
 
-import {groupBy} from '../../../../domain/group-by.js'
 import type {Programs} from '../../../core/programs/program.js'
 import type {RemoteHost} from '../../../core/programs/remote-host.js'
 import type {Component} from '../../../core/settings/component.js'
@@ -93,7 +92,7 @@ function whyUnavailable(
 
 /** One component for each mount that the container lacks, because an application may have a database for each user. */
 function layerComponents({name, service}: Container, found: readonly LayerData[], host?: RemoteHost): Component[] {
-  return [...groupBy(found, ({mountPoint}) => mountPoint)].map(([mountPoint, [first]]) => ({
+  return [...Map.groupBy(found, ({mountPoint}) => mountPoint)].map(([mountPoint, [first]]) => ({
     name: `${service ?? name}:${mountPoint}`,
     containerPath: mountPoint,
     leftOut: `the container keeps ${first!.title} outside its mounts`,

@@ -1,6 +1,5 @@
 /** Finds the stores whose files in a backup may be of different instants. */
 
-import {groupBy} from '../../../../domain/group-by.js'
 import type {ListedFile} from '../../../core/drivers/payload.js'
 import {toText, type ByteString} from '../../../core/programs/tar-format.js'
 import {TORN_STORE} from '../../../core/settings/stored-messages.js'
@@ -29,7 +28,7 @@ export function tornStores({after, before, paths}: ChangedRead): PathProblem[] {
   const files = [...before.values(), ...after.values()]
   const stores = findStores(files.map((file) => ({path: file.path, type: typeOf(file)})))
   const problems: PathProblem[] = []
-  for (const [folder, changed] of groupBy(rewritten, (path) => storeOf(path, stores))) {
+  for (const [folder, changed] of Map.groupBy(rewritten, (path) => storeOf(path, stores))) {
     if (folder === undefined) {
       const hasJournal = (path: ByteString) =>
         [before, after].some((all) => all.has(`${path}-wal`) || all.has(`${path}-journal`))

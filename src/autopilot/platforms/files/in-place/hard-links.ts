@@ -2,7 +2,6 @@
 
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
-import {groupBy} from '../../../../domain/group-by.js'
 import {collecting} from '../../../core/programs/garbage.js'
 import {NO_FOLLOW} from '../../../core/programs/no-follow.js'
 import {toBytes, type ByteString} from '../../../core/programs/tar-format.js'
@@ -25,7 +24,7 @@ export function linkedNames(files: Iterable<FileEntry>): ByteString[][] {
   const links: {readonly name: string; readonly first: string}[] = []
   for (const {link = '', path, type} of files) if (type === 'link') links.push({name: path, first: absoluteName(link)})
 
-  return [...groupBy(links, ({first}) => first)].map(([first, others]) =>
+  return [...Map.groupBy(links, ({first}) => first)].map(([first, others]) =>
     [first, ...others.map(({name}) => name)].map((name) => toBytes(name)),
   )
 }

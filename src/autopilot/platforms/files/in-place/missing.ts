@@ -3,7 +3,6 @@ import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {compact} from '../../../../domain/compact.js'
 import {defined} from '../../../../domain/defined.js'
 import {fail, type Failure} from '../../../../domain/failure.js'
-import {groupBy} from '../../../../domain/group-by.js'
 import {homelab, joinProse, prose, type Prose} from '../../../../domain/text/advice.js'
 import {counted} from '../../../../domain/text/lines.js'
 import {shortBackupId} from '../../../backup/catalog/selection.js'
@@ -355,7 +354,7 @@ function totalsOf(
     return isDirectory(top) || !tree.has(parentOf(top)) ? top : parentOf(top)
   }
 
-  const folders = [...groupBy(paths, folderOf)].map(([folder, group]): MissingFolder => ({
+  const folders = [...Map.groupBy(paths, folderOf)].map(([folder, group]): MissingFolder => ({
     path: toText(storedPath(folder, site.roots)),
     files: group.filter((path) => !isDirectory(path)).length,
   }))

@@ -1,6 +1,5 @@
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
-import {groupBy} from '../../../../domain/group-by.js'
 import {shellScript} from '../../../../domain/shell/script.js'
 import {formatSize} from '../../../../domain/text/size.js'
 import {DISPLACED_FOLDER} from '../../../core/drivers/metadata.js'
@@ -217,7 +216,7 @@ export function stage(
     )
   }
 
-  const byBase = groupBy(changes.extracted ?? changes.incoming, baseOf)
+  const byBase = Map.groupBy(changes.extracted ?? changes.incoming, baseOf)
   function extract(folders: ReadonlyMap<ByteString, string>): ResultAsync<unknown, Failure> {
     if (snapshot === undefined) {
       const wantedAt = (stored: ByteString): DesiredFile | undefined => tree.get(pathOf(stored) ?? '')
@@ -230,7 +229,7 @@ export function stage(
       for (const [base, folder] of folders) {
         // Keep all hard links of the same file adjacent in the list, so that they are extracted together. A long list
         // is split across several extract commands.
-        const groups = groupBy(byBase.get(base) ?? [], (path) => tree.get(path)!.linkGroup ?? path)
+        const groups = Map.groupBy(byBase.get(base) ?? [], (path) => tree.get(path)!.linkGroup ?? path)
         const names = [...groups.values()].flat().map((path) => toText(storedPath(path, site.roots)))
         const chosen = names.map((stored) => (isWithin(source.path, stored) ? source.path : stored))
         if (chosen.length > 0) yield* snapshot.extract(folder, chosen)

@@ -1,7 +1,6 @@
 import {posix} from 'node:path'
 import {okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
-import {groupBy} from '../../../../domain/group-by.js'
 import {DISPLACED_FOLDER} from '../../../core/drivers/metadata.js'
 import {NO_FOLLOW} from '../../../core/programs/no-follow.js'
 import {isWithin} from '../../../core/programs/paths.js'
@@ -71,12 +70,12 @@ export function swap(
     const lines = [`make_and_enter ${quote(directory)}`]
     if (site.roots.some((root) => isWithin(directory, root.path))) lines.push('unlock_here')
 
-    for (const [target, group] of groupBy(paths, (path) => parentOf(asideOf(path)))) {
+    for (const [target, group] of Map.groupBy(paths, (path) => parentOf(asideOf(path)))) {
       lines.push(chooseMount(departureOf(group[0]!)), `displace ${quote(target)} ${quoteNames(group)}`)
     }
 
     const arriving = paths.filter((path) => incoming.has(path))
-    for (const [source, group] of groupBy(arriving, (path) => parentOf(incoming.get(path)!))) {
+    for (const [source, group] of Map.groupBy(arriving, (path) => parentOf(incoming.get(path)!))) {
       lines.push(`enter ${quote(source)}`, 'unlock_here')
       lines.push(chooseMount(arrivalOf(group[0]!)), `move ${quote(directory)} ${quoteNames(group)}`)
     }
@@ -88,7 +87,7 @@ export function swap(
     yield* [NO_FOLLOW, MOVE, "trap '' HUP INT TERM"]
     // Process parent directories first. If a file is in the way of a restored directory, it is then moved aside before
     // the directory is needed.
-    const byDirectory = groupBy(targets, parentOf)
+    const byDirectory = Map.groupBy(targets, parentOf)
     for (const directory of [...byDirectory.keys()].sort()) {
       const paths = byDirectory.get(directory)!
       for (let start = 0; start < paths.length; start += MAX_NAMES) {
@@ -147,7 +146,7 @@ export function moveIntoGaps(
 
   function* commands(chooseMount: ChooseMount): Generator<ByteString> {
     yield* [NO_FOLLOW, MOVE, 'move_option=--no-clobber']
-    for (const [source, paths] of groupBy(incoming.keys(), (path) => parentOf(incoming.get(path)!))) {
+    for (const [source, paths] of Map.groupBy(incoming.keys(), (path) => parentOf(incoming.get(path)!))) {
       const directory = quote(parentOf(paths[0]!))
       yield chooseMount(arrivalOf(paths[0]!))
       for (let start = 0; start < paths.length; start += MAX_NAMES) {

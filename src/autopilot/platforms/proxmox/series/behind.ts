@@ -2,7 +2,6 @@
 
 import {compact} from '../../../../domain/compact.js'
 import {hasReason, type Failure} from '../../../../domain/failure.js'
-import {groupBy} from '../../../../domain/group-by.js'
 import {homelab} from '../../../../domain/text/advice.js'
 import {shortList} from '../../../../domain/text/lines.js'
 import {GRACE_SECONDS} from '../../../backup/catalog/schedule.js'
@@ -53,7 +52,7 @@ export function recordRound({ledger, state, timing}: Autopilot, series: string, 
 }
 
 function reportOf(subject: Subject, behind: readonly Miss[]): Report {
-  const reasons = [...groupBy(behind, ({failure}) => failure.message)].map(([message, misses]) => {
+  const reasons = [...Map.groupBy(behind, ({failure}) => failure.message)].map(([message, misses]) => {
     const guests = misses.map(({guest}) => guest).filter((guest) => guest !== '')
     const namesItself = guests.every((guest) => message.startsWith(`${guest} (`))
     return namesItself ? message : `${shortList(guests, MAX_NAMES)}: ${message}`

@@ -1,4 +1,3 @@
-import {groupBy} from '../../../../domain/group-by.js'
 import {withoutLabel} from '../../../../domain/text/lines.js'
 import {canAcknowledge, isDataLoss} from '../../../backup/catalog/findings.js'
 import type {FindingStatus} from '../../../backup/catalog/status.js'
@@ -46,7 +45,7 @@ export function openFindings(services: readonly ServiceView[]): OpenFinding[] {
 /** Each service in a damaged repository has a finding of its own, but there is only one thing to repair. */
 function byRepository(findings: readonly OpenFinding[]): OpenFinding[] {
   const targetOf = ({finding, service}: OpenFinding) => service.damagedRepositories.get(finding.id)
-  const groups = groupBy(findings, (open) => {
+  const groups = Map.groupBy(findings, (open) => {
     const target = targetOf(open)
     return (target && repositoryAddress(target.destination.backup)) ?? open
   })

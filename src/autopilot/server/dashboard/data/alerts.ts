@@ -1,6 +1,5 @@
 import {compact} from '../../../../domain/compact.js'
 import {defined} from '../../../../domain/defined.js'
-import {groupBy} from '../../../../domain/group-by.js'
 import {joinProse, type Prose} from '../../../../domain/text/advice.js'
 import {firstLineOf} from '../../../../domain/text/lines.js'
 import {zonedTimeFormatter} from '../../../../domain/time/format.js'
@@ -143,7 +142,7 @@ function closedEntry(autopilot: Autopilot, problem: Problem): Entry {
 }
 
 function openCards(autopilot: Autopilot, open: readonly Problem[]): AlertCard[] {
-  const byRoot = groupBy(open, (problem) => rootOf(problem, open))
+  const byRoot = Map.groupBy(open, (problem) => rootOf(problem, open))
   const roots = new Map([...byRoot.keys()].map((root) => [openEntry(autopilot, root), root]))
   return byCause([...roots.keys()]).map((group) => {
     const causes = group.map((entry) => roots.get(entry)!)
@@ -167,7 +166,7 @@ function evidenceCards(services: readonly ServiceRow[], open: readonly Problem[]
     )
   const reasonOf = ({backup, problem}: ServiceRow): Prose => problem ?? BACKUP_PROBLEMS[backup] ?? backup
   const unlisted = services.filter((service) => needsAttention(service) && !isListed(service))
-  return [...groupBy(unlisted, (service) => String(reasonOf(service))).values()].map((group) => ({
+  return [...Map.groupBy(unlisted, (service) => String(reasonOf(service))).values()].map((group) => ({
     title: `${nameList(group.map(({name}) => name))}: ${group.length === 1 ? 'needs' : 'need'} attention`,
     text: reasonOf(group[0]!),
     severity: 'warning',
@@ -179,7 +178,7 @@ function evidenceCards(services: readonly ServiceRow[], open: readonly Problem[]
 
 /** Merges the entries that have one cause and one time, across services and channels. */
 function pastCards(autopilot: Autopilot, entries: readonly Entry[]): AlertCard[] {
-  const groups = groupBy(entries, ({cause, createdAt, event, service, text}) =>
+  const groups = Map.groupBy(entries, ({cause, createdAt, event, service, text}) =>
     JSON.stringify([Math.floor(createdAt / MINUTE_MS), event, cause ?? [service, text]]),
   )
   return [...groups.values()].map((group) => cardOf(autopilot, group))

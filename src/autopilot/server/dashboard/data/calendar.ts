@@ -1,4 +1,3 @@
-import {groupBy} from '../../../../domain/group-by.js'
 import {DAY_MS} from '../../../../domain/time/duration.js'
 import {nextScheduled} from '../../../../domain/time/schedule.js'
 import {clockOf} from '../../../../domain/time/zone.js'
@@ -48,7 +47,7 @@ export function backupCalendar(autopilot: Autopilot, statuses: readonly ServiceS
   const dueBySchedule = new Map<string, number[]>()
   // Read further back than the calendar shows. Days before a service's first backup do not count as missed, so we need
   // to know whether there were earlier backups.
-  const attempts = groupBy(state.backupAttempts(today - 2 * CALENDAR_DAYS * DAY_MS), ({service}) => service)
+  const attempts = Map.groupBy(state.backupAttempts(today - 2 * CALENDAR_DAYS * DAY_MS), ({service}) => service)
   const withProblem = new Set(statuses.filter((status) => backupVerdict(status) === 'problem').map(({name}) => name))
 
   const services = settings.services.filter(({backup, isGone}) => backup || isGone)

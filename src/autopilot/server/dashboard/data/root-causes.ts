@@ -1,5 +1,4 @@
 import {compact} from '../../../../domain/compact.js'
-import {groupBy} from '../../../../domain/group-by.js'
 import {prose, type Prose} from '../../../../domain/text/advice.js'
 import {BACKUP_PROBLEMS} from '../../../backup/catalog/status.js'
 import type {SubjectKind} from '../../../problems/subject.js'
@@ -144,7 +143,7 @@ function offlineCopies(services: readonly ServiceRow[], offline: ReadonlyMap<str
 
 function sharedProblems(services: readonly ServiceRow[]): RootCause[] {
   const causes: RootCause[] = []
-  for (const rows of groupBy(services, (row) => problemOf(row)?.toString()).values()) {
+  for (const rows of Map.groupBy(services, (row) => problemOf(row)?.toString()).values()) {
     const problem = problemOf(rows[0]!)
     if (problem === undefined || rows.length === 1) continue
 

@@ -1,13 +1,14 @@
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
+import {DatabaseSync} from 'node:sqlite'
 import {expect} from 'chai'
 import {Database} from '../../../../../src/autopilot/core/state/database.js'
-import {loadSqlite} from '../../../../../src/autopilot/core/state/sqlite.js'
 import {AutopilotState} from '../../../../../src/autopilot/core/state/state.js'
 import {StoredValue} from '../../../../../src/autopilot/core/state/stored-value.js'
 import type {Failure} from '../../../../../src/domain/failure.js'
 import {memoryDatabase} from '../../../../helpers/autopilot/memory-database.js'
+import {whileOvertaken} from '../../../../helpers/autopilot/overtaken.js'
 import {expectErr, expectOk} from '../../../../helpers/result.js'
 
 const DISK = new StoredValue<string>('disk')
@@ -46,7 +47,7 @@ describe('the fallback of the state database', () => {
     file = path.join(folder, 'autopilot.db')
     problems = []
     opened = []
-    const database = expectOk(Database.open(file, await loadSqlite()))
+    const database = expectOk(Database.open(file))
     DISK.set(stateOf(database), '/mnt', 'disk')
     database.close()
   })
@@ -60,13 +61,13 @@ describe('the fallback of the state database', () => {
 
   async function open(hasFallback = true): Promise<Database> {
     const onFallback = hasFallback ? ({message}: Failure) => void problems.push(message) : undefined
-    const database = expectOk(Database.open(file, await loadSqlite(), onFallback))
+    const database = expectOk(Database.open(file, onFallback))
     opened.push(database)
     return database
   }
 
   async function tamper(sql: string): Promise<void> {
-    const sqlite = new (await loadSqlite())!.DatabaseSync(file)
+    const sqlite = new DatabaseSync(file)
     sqlite.exec(sql)
     sqlite.close()
   }
@@ -99,26 +100,20 @@ describe('the fallback of the state database', () => {
     const [first, second] = [await open(), await open()]
     expect([first.outdated, second.outdated]).to.deep.equal([`${file}.v23`, undefined])
     expect([stateOf(first).runs(1), problems]).to.deep.equal([[], []])
-    const old = new (await loadSqlite())!.DatabaseSync(`${file}.v23`)
+    const old = new DatabaseSync(`${file}.v23`)
     opened.push(old)
     expect(old.prepare('select * from runs').all()).to.have.length(1)
   })
 
   it('keeps the database that another process rebuilt while this one waited for the lock', async () => {
     await tamper('pragma user_version = 23')
-    const sqlite = (await loadSqlite())!
-    class Overtaken extends sqlite.DatabaseSync {
-      override exec(sql: string): void {
-        if (sql === 'begin immediate') {
-          const other = expectOk(Database.open(file, sqlite))
-          recordRun(stateOf(other))
-          other.close()
-        }
-
-        super.exec(sql)
-      }
+    const overtake = () => {
+      const other = expectOk(Database.open(file))
+      recordRun(stateOf(other))
+      other.close()
     }
-    const database = expectOk(Database.open(file, {DatabaseSync: Overtaken}))
+
+    const database = expectOk(whileOvertaken(overtake, () => Database.open(file)))
     opened.push(database)
     expect([database.outdated, stateOf(database).runs(1).length]).to.deep.equal([undefined, 1])
   })
@@ -132,7 +127,7 @@ describe('the fallback of the state database', () => {
     recordRun(state)
     state.reconnect()
     expect(state.outage).to.contain('newer version')
-    expect(expectErr(Database.open(file, await loadSqlite())).kind).to.equal('not-supported')
+    expect(expectErr(Database.open(file)).kind).to.equal('not-supported')
     expect([fs.readFileSync(file).equals(before), fs.readdirSync(folder)]).to.deep.equal([true, ['autopilot.db']])
   })
 

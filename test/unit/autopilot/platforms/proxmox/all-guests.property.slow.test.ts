@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {ok, okAsync} from 'neverthrow'
 import type {RawAutopilot} from '../../../../../src/autopilot/config/schema.js'
 import {autopilotSettings} from '../../../../../src/autopilot/config/settings.js'

@@ -11,7 +11,6 @@ import {monitored} from '../../../../../src/autopilot/core/settings/monitored.js
 import type {AutopilotSettings, ServiceSettings} from '../../../../../src/autopilot/core/settings/settings.js'
 import {Database} from '../../../../../src/autopilot/core/state/database.js'
 import {HealthRecords} from '../../../../../src/autopilot/core/state/health-records.js'
-import {loadSqlite} from '../../../../../src/autopilot/core/state/sqlite.js'
 import {AutopilotState, type RunKind} from '../../../../../src/autopilot/core/state/state.js'
 import {Monitor} from '../../../../../src/autopilot/monitoring/monitor.js'
 import {Outbox} from '../../../../../src/autopilot/notifications/outbox.js'
@@ -265,9 +264,8 @@ describe('the daemon', () => {
 
   it('only backs up while the state database cannot be used, reports that once, and returns to it', async () => {
     const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-daemon-'))
-    const sqlite = await loadSqlite()
-    const database = expectOk(Database.open(path.join(folder, 'autopilot.db'), sqlite, () => {}))
-    const other = expectOk(Database.open(path.join(folder, 'autopilot.db'), sqlite))
+    const database = expectOk(Database.open(path.join(folder, 'autopilot.db'), () => {}))
+    const other = expectOk(Database.open(path.join(folder, 'autopilot.db')))
     state = new AutopilotState(database, () => Date.now(), process.pid)
     void daemon({cooldownMs: 60_000}).run(stop.signal)
     await clock.tickAsync(3.4 * HOUR_MS)

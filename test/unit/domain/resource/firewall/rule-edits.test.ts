@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import {rowFrom, type Row} from '../../../../../src/domain/resource/firewall/items.js'
 import {ruleEdits, type RuleEdit} from '../../../../../src/domain/resource/firewall/rule-edits.js'
 import {mergedRule, movedRules} from '../../../../../src/simulator/firewall/rules.js'
@@ -31,8 +31,8 @@ const verdict = (rules: readonly Row[], port: string) =>
   rules.find(({dport = port, enable}) => enable === '1' && dport === port)?.['action']
 
 describe('the edits of a list of firewall rules', () => {
-  it('during rule edits, every packet is treated as by the old or the new list', () => {
-    fc.assert(
+  it('during rule edits, every packet is treated as by the old or the new list', async () => {
+    await fc.assert(
       fc.property(anyRules, anyRules, (present, wanted) => {
         let rules: readonly Row[] = present
         for (const edit of ruleEdits(present, wanted)) {

@@ -1,19 +1,15 @@
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
+import {DatabaseSync} from 'node:sqlite'
 import {expect} from 'chai'
+import sinon from 'sinon'
 import {takeDaemonLock} from '../../../../../../src/autopilot/core/state/daemon-lock.js'
 import {Database} from '../../../../../../src/autopilot/core/state/database.js'
 import {SCHEMA_VERSION} from '../../../../../../src/autopilot/core/state/schema.js'
-import {
-  loadSqlite,
-  tablesOf,
-  versionOf,
-  type Row,
-  type Sqlite,
-  type SqliteModule,
-} from '../../../../../../src/autopilot/core/state/sqlite.js'
+import {tablesOf, versionOf, type Row, type Sqlite} from '../../../../../../src/autopilot/core/state/sqlite.js'
 import {bootId, processIdentity} from '../../../../../../src/config/process/identity.js'
+import {whileOvertaken} from '../../../../../helpers/autopilot/overtaken.js'
 import {copyReleasedDatabase, RELEASES, withSqlite} from '../../../../../helpers/autopilot/released-state.js'
 import {expectErr, expectOk} from '../../../../../helpers/result.js'
 
@@ -39,19 +35,20 @@ function schemaOf(sqlite: Sqlite): string[] {
 describe('the migration of the state database', () => {
   let folder: string
   let file: string
-  let module: SqliteModule
 
-  beforeEach(async () => {
+  beforeEach(() => {
     folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-migration-'))
     file = path.join(folder, 'autopilot.db')
-    module = (await loadSqlite())!
     copyReleasedDatabase('0.13.0', file)
   })
-  afterEach(() => fs.rmSync(folder, {recursive: true, maxRetries: 10}))
+  afterEach(() => {
+    sinon.restore()
+    fs.rmSync(folder, {recursive: true, maxRetries: 10})
+  })
 
   /** Opens and closes the database, and returns the path of the copy if that has migrated it. */
-  function migrate(sqlite = module): string | undefined {
-    const database = expectOk(Database.open(file, sqlite))
+  function migrate(): string | undefined {
+    const database = expectOk(Database.open(file))
     database.close()
     return database.migrated
   }
@@ -81,7 +78,7 @@ describe('the migration of the state database', () => {
       copyReleasedDatabase(release, file)
       migrate()
       const fresh = path.join(folder, 'new.db')
-      expectOk(Database.open(fresh, module)).close()
+      expectOk(Database.open(fresh)).close()
       expect((await snapshot()).schema).to.deep.equal((await snapshot(fresh)).schema)
     })
   }
@@ -94,35 +91,28 @@ describe('the migration of the state database', () => {
 
   it('is left to another process that gets the lock first', () => {
     let copyOfOther: string | undefined
-    class Overtaken extends module.DatabaseSync {
-      override exec(sql: string): void {
-        if (sql === 'begin immediate') copyOfOther = migrate()
-
-        super.exec(sql)
-      }
-    }
-    expect([migrate({DatabaseSync: Overtaken}), copyOfOther]).to.deep.equal([undefined, `${file}.v24`])
+    const copy = whileOvertaken(() => (copyOfOther = migrate()), migrate)
+    expect([copy, copyOfOther]).to.deep.equal([undefined, `${file}.v24`])
   })
 
   it('leaves the database as it was if it fails at the end', async () => {
     const before = await snapshot()
-    class Failing extends module.DatabaseSync {
-      override exec(sql: string): void {
-        super.exec(sql)
-        if (!sql.startsWith('pragma user_version =')) return
+    const {exec} = DatabaseSync.prototype
+    sinon.stub(DatabaseSync.prototype, 'exec').callsFake(function (this: DatabaseSync, sql) {
+      exec.call(this, sql)
+      if (!sql.startsWith('pragma user_version =')) return
 
-        super.exec('delete from mutes; drop table hours')
-        throw new Error('disk I/O error')
-      }
-    }
-    expect(expectErr(Database.open(file, {DatabaseSync: Failing})).message).to.match(/cannot migrate.*disk I\/O error/)
+      exec.call(this, 'delete from mutes; drop table hours')
+      throw new Error('disk I/O error')
+    })
+    expect(expectErr(Database.open(file)).message).to.match(/cannot migrate.*disk I\/O error/)
     expect(await snapshot()).to.deep.equal(before)
   })
 
   it('does not begin without a copy', async () => {
     const before = await snapshot()
     fs.mkdirSync(`${file}.v24`)
-    expect(expectErr(Database.open(file, module)).message).to.contain('cannot migrate')
+    expect(expectErr(Database.open(file)).message).to.contain('cannot migrate')
     expect(await snapshot()).to.deep.equal(before)
   })
 
@@ -135,7 +125,7 @@ describe('the migration of the state database', () => {
     it(`waits while an older ${program}`, async () => {
       await change(sql)
       const before = await snapshot()
-      const {details, kind} = expectErr(Database.open(file, module))
+      const {details, kind} = expectErr(Database.open(file))
       expect([kind, details?.reason, details?.processId]).to.deep.equal(['locked', reason, process.ppid])
       expect([await snapshot(), fs.existsSync(`${file}.v24`)]).to.deep.equal([before, false])
     })
@@ -144,7 +134,7 @@ describe('the migration of the state database', () => {
   describe('while a daemon holds the lock on the state folder', () => {
     let lock: Sqlite
     beforeEach(() => {
-      lock = takeDaemonLock(module, folder) as Sqlite
+      lock = takeDaemonLock(folder) as Sqlite
     })
     afterEach(() => lock.close())
 
@@ -152,7 +142,7 @@ describe('the migration of the state database', () => {
 
     it('waits for an older daemon in another container', async () => {
       await recordHiddenDaemon()
-      expect(expectErr(Database.open(file, module)).details).to.deep.equal({reason: 'older-daemon'})
+      expect(expectErr(Database.open(file)).details).to.deep.equal({reason: 'older-daemon'})
     })
 
     it('does not wait for the daemon of another config file', () => {
@@ -162,7 +152,7 @@ describe('the migration of the state database', () => {
     it('is done by a daemon that started before an older job had ended', async () => {
       await recordHiddenDaemon()
       await change(`update locks set holder = '${alive}'`)
-      const database = expectOk(Database.open(file, module, () => {}))
+      const database = expectOk(Database.open(file, () => {}))
       database.reconnect()
       const whileWorking = database.isTemporary
 

@@ -4,7 +4,6 @@ import path from 'node:path'
 import {expect} from 'chai'
 import {monitored, type Monitored} from '../../../../../../src/autopilot/core/settings/monitored.js'
 import {Database} from '../../../../../../src/autopilot/core/state/database.js'
-import {loadSqlite} from '../../../../../../src/autopilot/core/state/sqlite.js'
 import {AutopilotState} from '../../../../../../src/autopilot/core/state/state.js'
 import {channelSubject, healthSubject, lockSubject} from '../../../../../../src/autopilot/problems/subject.js'
 import {copyReleasedDatabase, withSqlite} from '../../../../../helpers/autopilot/released-state.js'
@@ -31,7 +30,7 @@ describe('the migration of alert histories to the ledger', () => {
       const insert = sqlite.prepare('insert into subjects values (?, ?, ?, 0)')
       for (const [key, name, turns] of subjects) insert.run(key, name, JSON.stringify(turns))
     })
-    database = expectOk(Database.open(file, await loadSqlite()))
+    database = expectOk(Database.open(file))
     return new AutopilotState(database, () => 5000, process.pid).ledger
   }
 

@@ -1,9 +1,9 @@
 import fs from 'node:fs'
 import path from 'node:path'
+import {DatabaseSync} from 'node:sqlite'
 import {expect} from 'chai'
 import {chooseBackup} from '../../../../../../src/autopilot/backup/lookup.js'
 import {RestoreRuns} from '../../../../../../src/autopilot/backup/restore.js'
-import {loadSqlite} from '../../../../../../src/autopilot/core/state/sqlite.js'
 import type {Failure} from '../../../../../../src/domain/failure.js'
 import {FileLab} from '../../../../../helpers/autopilot/file-lab.js'
 import {expectErr, expectOk} from '../../../../../helpers/result.js'
@@ -88,7 +88,6 @@ describe('a restore after a folder has left the service', () => {
   })
 
   it('a database does not go back in time without the folder, but missing files still come back', async () => {
-    const {DatabaseSync} = (await loadSqlite())!
     const database = new DatabaseSync(at('photos/app.db'))
     database.exec('create table albums (name); insert into albums values (1)')
     database.close()

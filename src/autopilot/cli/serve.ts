@@ -1,6 +1,7 @@
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
+import {domainToASCII} from 'node:url'
 import {Flags, type Interfaces} from '@oclif/core'
 import {CommandError} from '../../cli/command-error.js'
 import {textFlag} from '../../cli/flags.js'
@@ -36,6 +37,8 @@ export const serveFlags = {
     description: 'Allow access to the dashboard through this host name. Can be repeated.',
     helpValue: 'NAME',
     multiple: true,
+    // Browsers and certificates spell international names in Punycode.
+    parse: async (name) => domainToASCII(name) || name,
   }),
   'read-only': Flags.boolean({description: 'Make the dashboard read-only.'}),
   tls: Flags.boolean({

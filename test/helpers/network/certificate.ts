@@ -30,7 +30,8 @@ export async function selfSigned(name: string, now = Date.now()): Promise<TestCe
     ...validity(now),
     keys,
     signingAlgorithm: ALGORITHM,
-    extensions: [subjectNames([name])],
+    // Only the subject can have a name that is not ASCII.
+    extensions: /^[ -~]*$/.test(name) ? [subjectNames([name])] : [],
   })
   return bundle(keys, certificate)
 }

@@ -452,6 +452,14 @@ describe('channels', () => {
       expect([later.kind, later.details]).to.deep.equal(['unreachable', {isBusy: true}])
     })
 
+    it('a recipient that is no address is a problem, though the others have got the mail', async () => {
+      const failed = expectErr(await mail({to: ['root', 'me@example.org']}).send(message, programs))
+      expect([mails, failed.kind, failed.details]).to.deep.equal([1, 'partial', {retryFor: []}])
+      expect(failed.message).to.equal('"root" in to is not an email address: write it as name@example.org')
+      const alone = expectErr(await mail({to: 'a@example.org b@example.org'}).send(message, programs))
+      expect([mails, alone.details]).to.deep.equal([1, {isPermanent: true}])
+    })
+
     it('a greylisted recipient can get the mail later, without the others', async () => {
       const channel = mail({to: [...TO, 'Grey <grey@example.org>']})
       expect(expectErr(await channel.send(message, programs)).details).to.deep.equal({retryFor: ['grey@example.org']})

@@ -51,8 +51,13 @@ export const email = channelKind({
       messageId: `<${id}@homelab>`,
     }).compile()
     const envelope = mail.getEnvelope()
-    const recipients = chooseRecipients(envelope.to, audience)
-    if (audience?.only !== undefined && recipients.length === 0) return ok(undefined)
+    const malformed = await malformedAddresses([to].flat())
+    const chosen = chooseRecipients([...new Set([...envelope.to, ...malformed.keys()])], audience)
+    const unsent = [...malformed].filter(([entry]) => chosen.includes(entry))
+    const recipients = chosen.filter((recipient) => !malformed.has(recipient))
+    if (recipients.length === 0 && (audience?.only !== undefined || unsent.length > 0)) {
+      return combineFailures(chosen.length, new Map(unsent))
+    }
 
     const content = await mail.build()
     let isTransmitted = false
@@ -67,7 +72,7 @@ export const email = channelKind({
 
     const send = async (connection: SMTPConnection): Promise<Result<void, Failure>> => {
       const {rejectedErrors = []} = await new Promise<SMTPConnection.SentMessageInfo>((resolve, reject) =>
-        connection.send({...envelope, to: [...recipients]}, Readable.from(readBody()), (error, info) =>
+        connection.send({...envelope, to: recipients}, Readable.from(readBody()), (error, info) =>
           error ? reject(error) : resolve(info),
         ),
       )
@@ -75,13 +80,25 @@ export const email = channelKind({
         const reason = `the mail server ${responseCode < 500 ? 'deferred' : 'rejected'} the recipient ${recipient}`
         return [recipient, deliveryFailure(false, reason, retryAdvice(responseCode))]
       })
-      return combineFailures(recipients.length, new Map(failures))
+      return combineFailures(chosen.length, new Map([...unsent, ...failures]))
     }
 
     return connected(server, send, () => isTransmitted)
   },
   check: (server) => connected(server, async () => ok(undefined)),
 })
+
+/** Returns a failure for each entry of `to` that has no address, because Nodemailer leaves those out silently. */
+async function malformedAddresses(entries: readonly string[]): Promise<Map<string, Failure>> {
+  const {default: parse} = await import('nodemailer/lib/addressparser')
+  const malformed = entries.filter((entry) => parse(entry, {flatten: true}).every(({address}) => address === ''))
+  return new Map(
+    malformed.map((entry) => {
+      const reason = `"${entry}" in to is not an email address: write it as name@example.org`
+      return [entry, deliveryFailure(false, reason, {isPermanent: true})]
+    }),
+  )
+}
 
 /** A 4xx reply means "try again later", as with greylisting. A 5xx reply is final. */
 function retryAdvice(responseCode: number): FailureDetails | undefined {

@@ -6,10 +6,7 @@ import type {Autopilot} from '../core/autopilot.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import {isInCluster} from '../core/settings/target.js'
 import type {Backup} from '../core/state/catalog-records.js'
-import {hasPassed, testOfStep, type ServiceTest} from './catalog/test-outcome.js'
-
-/** More than a year of daily tests. */
-const MAX_TESTS = 400
+import {hasPassed, MAX_TESTS, testOfStep, type ServiceTest} from './catalog/test-outcome.js'
 
 /** Returns the failed test of a backup, if any. `isUnreadable` means that a real restore failed on the backup's data. */
 export type FailedTests = (backup: Backup) => {readonly reason: string; readonly isUnreadable?: boolean} | undefined

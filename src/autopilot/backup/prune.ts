@@ -14,6 +14,7 @@ import {reportFindings, reviewTarget, scopeOf} from './findings.js'
 import {checkProtections, protectedRuns, saveProtections} from './protections.js'
 import {copyHolds} from './running-copies.js'
 import {isManaged, ScanBatch, scanTarget} from './scan.js'
+import {testHolds} from './test-holds.js'
 import {updateHolds} from './update-holds.js'
 import {recordUpkeep} from './upkeep.js'
 import {protectHeld, scrubTarget} from './verify.js'
@@ -196,6 +197,7 @@ export function expiredAmong(
     ...catalog.holds(service.name),
     ...updateHolds(autopilot, target, replicas),
     ...copyHolds(autopilot, target),
+    ...testHolds(autopilot, service),
   ]
   const kept = protectedRuns(autopilot, service)
   return expiredReplicas(replicas, {...rules, holds})

@@ -7,6 +7,7 @@ import {replaceFile} from '../../config/replace-file.js'
 import {
   conclusiveTest,
   currentTest,
+  lastValidPass,
   testWithUnits,
   type RecordedTest,
   type TestRecord,
@@ -142,11 +143,16 @@ function readEntry(file: string, cluster: string | undefined, endpoints: readonl
   }
 }
 
-/** Keeps the tests that decide a guest's state, its last attempt, and the last verdict on each recent backup. */
+/** Keeps the tests that decide a guest's state, its last attempt and success, and the last verdict on each recent backup. */
 function prune(latestFirst: readonly Entry[]): void {
   const tests = latestFirst.map(({test}) => test)
   const current = currentTest(tests)
-  const needed = new Set([tests[0], current, conclusiveTest(tests), testWithUnits(tests)])
+  const passed = lastValidPass(
+    tests,
+    ({result}) => result === 'booted',
+    ({backup}) => backup?.volume,
+  )
+  const needed = new Set([tests[0], current, passed, conclusiveTest(tests), testWithUnits(tests)])
   const volumes = new Set<string | undefined>()
   for (const {file, test} of latestFirst) {
     const isConclusive = test.result === 'booted' || test.result === 'failed'

@@ -47,6 +47,24 @@ export function conclusiveTest<T extends DatedTest>(tests: readonly T[]): T | un
 }
 
 /**
+ * Returns the latest of the passed tests whose backup has not failed a test since.
+ * @param tests the tests of one guest or service, latest first
+ */
+export function lastValidPass<T extends DatedTest>(
+  tests: readonly T[],
+  hasPassed: (test: T) => boolean,
+  backupOf: (test: T) => string | undefined,
+): T | undefined {
+  const failed = new Set<string | undefined>()
+  for (const test of tests) {
+    if (test.result === 'failed') failed.add(backupOf(test))
+    if (hasPassed(test) && !failed.has(backupOf(test))) return test
+  }
+
+  return undefined
+}
+
+/**
  * Returns the test of the newest backup that booted and listed its failed units.
  * @param tests the tests of one guest, latest first
  */

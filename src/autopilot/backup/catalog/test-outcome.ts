@@ -3,7 +3,7 @@ import {defined} from '../../../domain/defined.js'
 import {withDetails, type Failure} from '../../../domain/failure.js'
 import type {GuestRef} from '../../../domain/guest.js'
 import {ENVIRONMENT_FAILURES} from '../../../domain/restore-test/blame.js'
-import {currentTest, isFailedCopy, type TestRecord} from '../../../domain/restore-test/recorded.js'
+import {currentTest, isFailedCopy, lastValidPass, type TestRecord} from '../../../domain/restore-test/recorded.js'
 import {NO_BACKUP, type BackupTest, type TestResult} from '../../../domain/restore-test/result.js'
 import {isUnreachableFailure} from '../../core/settings/run.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
@@ -14,6 +14,9 @@ import type {AutopilotState, ServiceStep} from '../../core/state/state.js'
 import type {CatalogView} from './target-status.js'
 
 // A restore test counts as failed only if there is evidence that the backup itself is at fault.
+
+/** More than a year of daily tests. */
+export const MAX_TESTS = 400
 
 /** The reason code that marks the error of a restore test as "could not run" rather than "failed". */
 const NOT_TESTABLE = 'not-testable'
@@ -94,6 +97,19 @@ export function testHistory(
       ? guestTests(view, service, recorded)
       : testSteps(view.state, service.name)
   return {current: currentTest(tests), latest: tests[0]}
+}
+
+/** Returns the `lastValidPass` of a service, including those of drills. */
+export function lastPassedTest(view: TestView, service: ServiceSettings): ServiceTest | undefined {
+  const tests =
+    view.testRecord !== undefined && isInCluster(service)
+      ? guestTests(view, service, view.testRecord.list())
+      : view.state.stepsOf(service.name, MAX_TESTS, ['drill', 'restore-test']).map(testOfStep)
+  return lastValidPass(tests, hasPassed, testedBackupId)
+}
+
+export function testedBackupId({backup, step}: ServiceTest): string | undefined {
+  return backup?.volume ?? step?.result?.backup
 }
 
 /** Identifies the Proxmox guest of a service without a request. The name is absent if only the cluster knows it. */

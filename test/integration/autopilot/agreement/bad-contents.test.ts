@@ -89,6 +89,34 @@ describe('all commands agree about a backup whose contents are bad', () => {
       expect(message).to.contain('no other intact backup')
     })
 
+    it('retention keeps the last backup that passed its test, until another one passes', async () => {
+      const {simulator} = homelab.cluster
+      const listed = async (): Promise<string[]> =>
+        (await homelab.json('autopilot backup list proxy')).map(({id}: {id: string}) => id)
+      async function backUp(): Promise<void> {
+        await homelab.json('autopilot backup run')
+        await simulator.advance(60)
+      }
+
+      configure({storage: 'nas', root: at('backups'), retention: {keep_last: 2}}, {name: 'proxy', type: 'lxc'})
+      await homelab.run('backup test proxy --yes')
+      const [passed] = await listed()
+      await backUp()
+      await simulator.faults.add({kind: 'backup-damage', vmid: 201, storage: 'nas', damage: 'bit-flip'})
+      await homelab.run('backup test proxy --yes', {exitCode: EXIT_CODES['check-failed']})
+      await backUp()
+      await backUp()
+      expect(await listed())
+        .to.have.length(3)
+        .and.include(passed)
+
+      await homelab.run('backup test proxy --yes')
+      await backUp()
+      expect(await listed())
+        .to.have.length(2)
+        .and.not.include(passed)
+    })
+
     it('a name overwrites no guest while an offline storage may have a newer backup', async () => {
       addBackupServer(homelab.cluster)
       await homelab.json('backup run proxy --storage pbs')

@@ -47,6 +47,13 @@ describe('the saved results of backup tests', () => {
     expect(results()).to.deep.equal(['skipped', 'failed'])
   })
 
+  it('keeps the last passed test, however many backups fail after it', () => {
+    record({backup: backup(99), testedAt: hoursAgo(99)})
+    for (let age = 12; age > 0; age--) record({result: 'failed', backup: backup(age), testedAt: hoursAgo(age)})
+
+    expect(results()).to.have.length(11).and.to.include('booted')
+  })
+
   it('keeps the results of ten backups per guest', () => {
     record({vmid: 101, result: 'failed', testedAt: hoursAgo(99)})
     for (let age = 12; age > 0; age--) record({backup: backup(age), testedAt: hoursAgo(age)})

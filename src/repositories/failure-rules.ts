@@ -69,7 +69,8 @@ const RULES: readonly Rule[] = [
     hint: takenHint,
   },
   {
-    pattern: /(?<holder>VM|CT) (?<vmid>\d+) already exists(?: on node '(?<node>[^']+)')?/,
+    pattern:
+      /(?<holder>VM|CT) (?<vmid>\d+) already exists(?: on node '(?<node>[^']+)')?|guest ID (?<vmid2>\d+) is already in use/,
     kind: 'vmid-conflict',
     reason: 'vmid-taken',
     hint: takenHint,

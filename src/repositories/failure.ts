@@ -5,6 +5,11 @@ export function isVmidTaken(failed: Failure): boolean {
   return failed.kind === 'vmid-conflict'
 }
 
+/** True if the server has refused this parameter of a request, for whatever reason. */
+export function isParameterRefused({details}: Failure, name: string): boolean {
+  return details?.status === 400 && Object.hasOwn(details.errors ?? {}, name)
+}
+
 /** True if a clone to another node was refused because the source has disks on local storage. */
 export function usesLocalStorage(failed: Failure): boolean {
   return failed.details?.reason === 'local-storage'

@@ -8,7 +8,7 @@ import type {Guest} from '../../domain/guest.js'
 import {parseVmidRange, type VmidRange} from '../../domain/guest/vmid.js'
 import type {ClusterNode, NodeStatus} from '../../domain/node/node.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
-import {isVmidForbidden, isVmidTaken} from '../failure.js'
+import {isParameterRefused, isVmidForbidden, isVmidTaken} from '../failure.js'
 import {guestFrom} from '../guest/guests.js'
 import {
   asFlag,
@@ -70,11 +70,17 @@ export class ClusterRepository extends Repository {
     return requestAndParse('get a free VMID', () => this.api.cluster.nextid.$get(), nextId).map(Number)
   }
 
-  /** Fails with the server's reason if a new guest cannot have this VMID; `GET /cluster/nextid`. */
+  /**
+   * Fails with the server's reason if a new guest cannot have this VMID; `GET /cluster/nextid`. The kind is
+   * `vmid-conflict` for every refusal of the VMID, however it is worded, unless the datacenter forbids that VMID.
+   */
   checkNewVmid(vmid: number): ResultAsync<void, Failure> {
-    return requestAndParse(`check VMID ${vmid}`, () => this.api.cluster.nextid.$get({vmid}), nextId).map(
-      () => undefined,
-    )
+    return requestAndParse(`check VMID ${vmid}`, () => this.api.cluster.nextid.$get({vmid}), nextId)
+      .map(() => undefined)
+      .mapErr((failed): Failure => {
+        if (!isParameterRefused(failed, 'vmid') || isVmidForbidden(failed)) return failed
+        return {...failed, kind: 'vmid-conflict', details: {...failed.details, reason: 'vmid-taken', vmid}}
+      })
   }
 
   /**
@@ -86,7 +92,7 @@ export class ClusterRepository extends Repository {
       .map(() => true)
       .orElse((failed) => {
         if (isVmidForbidden(failed)) return ok(true)
-        return isVmidTaken(failed) || failed.kind === 'invalid-parameter' ? ok(false) : err(failed)
+        return isVmidTaken(failed) ? ok(false) : err(failed)
       })
   }
 

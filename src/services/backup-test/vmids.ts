@@ -33,7 +33,7 @@ export class TestVmidService extends Service {
       } else if (isVmidForbidden(checked.error)) {
         // The refusal of the restore explains which range to allow.
         return ok(vmid)
-      } else if (!isVmidTaken(checked.error) && checked.error.kind !== 'invalid-parameter') {
+      } else if (!isVmidTaken(checked.error)) {
         return err(checked.error)
       }
     }

@@ -12,7 +12,7 @@ import type {Call} from '../kernel/call.js'
 import {die, errorText, paramError, permissionError, PveError} from '../kernel/pve-error.js'
 import {volumeKey, type GuestConfig, type GuestRecord, type VolumeRecord} from '../kernel/state.js'
 import type {Task} from '../kernel/tasks.js'
-import {checkDeviceAccess, checkOptionAccess, checkSavedDevices} from '../qemu/access.js'
+import {checkDeviceAccess, checkOptionAccess, checkSavedDevices, mayAllocate} from '../qemu/access.js'
 import {newUuid, renewSmbios} from '../qemu/config/identity.js'
 import {completeNet, renewMac} from '../qemu/config/network.js'
 import {isDriveKey, optionParams} from '../qemu/config/options.js'
@@ -96,8 +96,7 @@ function checkRights(call: Call, pool: string | undefined, storage: string | und
   if (storage !== undefined) call.check(`/storage/${storage}`, 'Datastore.AllocateSpace')
 
   const allowed =
-    call.has(`/vms/${vmid}`, 'VM.Allocate') ||
-    (pool !== undefined && call.has(`/pool/${pool}`, 'VM.Allocate')) ||
+    mayAllocate(call, pool) ||
     // a user who may back up a VM may also restore it
     (force && world.store.of('guests').has(vmid) && call.has(`/vms/${vmid}`, 'VM.Backup'))
   if (!allowed) permissionError()

@@ -1,5 +1,7 @@
 import {dictionary} from '../../domain/dictionary.js'
+import {isAtLeast} from '../../schema/release.js'
 import {checkGuestPrivileges, checkVolumeUse} from '../guest/access.js'
+import {guestOn} from '../guest/guests.js'
 import {checkWorkingStorage} from '../import/sources.js'
 import type {Call} from '../kernel/call.js'
 import {die, paramError} from '../kernel/pve-error.js'
@@ -8,6 +10,14 @@ import {hasContent, storageConfig} from '../storage/volumes.js'
 import {DRIVE_KEYS, isDriveKey, optionPrivileges} from './config/options.js'
 import {parseProperties} from './config/property-string.js'
 import {isCdrom, newDisk, parseDrive} from './disk/drives.js'
+
+/** True if the caller may create the VM of the request. Since 9.3, a pool counts only if the node has no such VM. */
+export function mayAllocate(call: Call, pool: string | undefined): boolean {
+  const {node, vmid, world} = call
+  if (call.has(`/vms/${vmid}`, 'VM.Allocate')) return true
+  if (isAtLeast(world.release, '9.3') && guestOn(world, 'qemu', node, vmid) !== undefined) return false
+  return pool !== undefined && call.has(`/pool/${pool}`, 'VM.Allocate')
+}
 
 /** Checks the caller's privileges to set or delete options. All other options fail with `only root can set 'x' config`. */
 export function checkOptionAccess(call: Call, vmid: number, pool: string | undefined, keys: readonly string[]): void {

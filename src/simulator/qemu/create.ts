@@ -10,7 +10,7 @@ import {volumeKey, type GuestConfig} from '../kernel/state.js'
 import type {Task} from '../kernel/tasks.js'
 import type {World} from '../kernel/world.js'
 import {freeVolume} from '../storage/volumes.js'
-import {checkDeviceAccess, checkDriveAccess, checkDriveOptions, checkOptionAccess} from './access.js'
+import {checkDeviceAccess, checkDriveAccess, checkDriveOptions, checkOptionAccess, mayAllocate} from './access.js'
 import {areSshKeys, newMeta, newUuid} from './config/identity.js'
 import {completeNet} from './config/network.js'
 import {isDriveKey, optionParams} from './config/options.js'
@@ -156,9 +156,7 @@ function checkCreateRights(call: Call, pool: string | undefined, storage: string
   if (pool !== undefined) checkPoolExists(call, pool)
   if (storage !== undefined) call.check(`/storage/${storage}`, 'Datastore.AllocateSpace')
 
-  const allowed =
-    call.has(`/vms/${call.vmid}`, 'VM.Allocate') || (pool !== undefined && call.has(`/pool/${pool}`, 'VM.Allocate'))
-  if (!allowed) permissionError()
+  if (!mayAllocate(call, pool)) permissionError()
 }
 
 function checkOptions(

@@ -1,3 +1,4 @@
+import {isAtLeast} from '../../../schema/release.js'
 import {nextIdOption, vmidRefusal} from '../../guest/next-id.js'
 import type {Routes} from '../../kernel/call.js'
 import {die, paramError} from '../../kernel/pve-error.js'
@@ -34,7 +35,10 @@ export const clusterStatusRoutes: Routes = {
     const guests = call.world.store.of('guests')
     const wanted = call.text('vmid')
     if (wanted !== undefined) {
-      if (guests.has(wanted)) paramError({vmid: `VM ${wanted} already exists`})
+      if (guests.has(wanted)) {
+        const isReworded = isAtLeast(call.world.release, '9.3')
+        paramError({vmid: isReworded ? `guest ID ${wanted} is already in use` : `VM ${wanted} already exists`})
+      }
 
       const refusal = vmidRefusal(call.world, Number(wanted))
       return refusal === undefined ? wanted : paramError({vmid: refusal})

@@ -8,6 +8,7 @@
  *     npm run bench -- audit             the requests and memory of `backup audit` for 200 guests
  *     npm run bench -- agents            `doctor` and the daemon with 100 VMs, of which ten have a hung agent
  *     npm run bench -- tasks             the mean wait after a task has ended, for tasks of 5 to 40 seconds
+ *     npm run bench -- lab               create, snapshot, reset and delete guests, beside a plain script (8 minutes)
  *     npm run bench -- changes           the time and memory to compare two backups of a million files
  *     npm run bench -- updates           `update --check` with 5 and 50 projects, and with 20,000 tags (needs root)
  *     npm run bench -- scale             the growth of CPU time with ten times the guests, services and archives (Linux)
@@ -40,6 +41,7 @@ import {AUDIT_TARGETS, benchAudit} from './audit.mjs'
 import {benchBackups, SCENARIO_NAMES} from './backups.mjs'
 import {benchChanges} from './changes.mjs'
 import {benchDiff, MAX_REQUESTS_PER_GUEST} from './diff.mjs'
+import {benchLabLife} from './lab-life.ts'
 import {secondsOfTimes} from './lab.mjs'
 import {benchPause} from './pause.mjs'
 import {benchPlacement} from './placement.mjs'
@@ -384,6 +386,12 @@ async function taskWaits() {
   console.log(`\nThe wait after a task has ended, for tasks of 5 to 40 seconds\n\n${table(rows)}`)
 }
 
+async function labLife() {
+  const measured = await benchLabLife({environment, homelab, root, scratch})
+  missed += measured.missed
+  console.log(`\nThe life of a lab, beside a script that checks nothing\n\n${table(measured.rows)}`)
+}
+
 async function growth(scale) {
   const measured = await benchScale(root, scale)
   missed += measured.filter((row) => row.at(-1) > MAX_GROWTH).length
@@ -474,6 +482,7 @@ async function main() {
     'audit',
     'agents',
     'tasks',
+    'lab',
     'changes',
     'updates',
     'scale',
@@ -495,6 +504,7 @@ async function main() {
   if (chosen.includes('audit')) await auditCosts()
   if (chosen.includes('agents')) await agentCosts()
   if (chosen.includes('tasks')) await taskWaits()
+  if (chosen.includes('lab')) await labLife()
   if (chosen.includes('changes')) {
     console.log(`\nComparing two backups of a million files\n\n${table(benchChanges(scale))}`)
   }

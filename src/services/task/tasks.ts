@@ -4,6 +4,7 @@ import type {Failure} from '../../domain/failure.js'
 import {
   copiedBytesInLog,
   parseOutcome,
+  pollDelay,
   progressInLog,
   taskPollDelay,
   type TaskReport,
@@ -83,7 +84,7 @@ export class TaskService extends Service {
       reportStart(wait)
 
       for (let attempt = 0; ; attempt++) {
-        await this.pause(wait, attempt)
+        await this.pause(wait)
 
         // After a timeout, the task is polled once more, because it may just have ended.
         const waitFailure = checkDeadline(waitOptions, this.clock, what, upidText)
@@ -139,9 +140,9 @@ export class TaskService extends Service {
       return
     }
 
-    const started = this.clock.now()
+    let lastLineMs = this.clock.now()
     let seen = 0
-    for (let attempt = 0; ; attempt++) {
+    for (;;) {
       // The status is read before the log. So if the task has ended, the log is complete.
       const status = await this.taskList.status(upid.value)
       reportAnswer(waitOptions, upidText, status)
@@ -151,7 +152,7 @@ export class TaskService extends Service {
           failed = page.error
         } else {
           seen += page.value.length
-          attempt = 0
+          lastLineMs = this.clock.now()
           yield page
         }
       }
@@ -163,7 +164,10 @@ export class TaskService extends Service {
 
       if (failed === undefined && status.isOk() && !status.value.running) return
 
-      await this.clock.sleep(this.pauseMs(waitOptions, attempt, started), waitOptions.signal)
+      await this.clock.sleep(
+        waitOptions.pollIntervalMs ?? Math.max(pollDelay(0), taskPollDelay(this.clock.now() - lastLineMs)),
+        waitOptions.signal,
+      )
       const waitFailure = checkDeadline(waitOptions, this.clock, `task ${upidText}`, upidText)
       if (waitFailure !== undefined) {
         yield err(waitFailure)
@@ -219,10 +223,10 @@ export class TaskService extends Service {
   }
 
   /** Sleeps until the next poll is due. */
-  private async pause({observer, startedMs, waitOptions}: Wait, attempt: number): Promise<void> {
+  private async pause({observer, startedMs, waitOptions}: Wait): Promise<void> {
     const allowedMs = (await observer.whileRunning?.()) ?? Infinity
     const remainingMs = Math.max(0, waitOptions.deadline - awakeTime(this.clock))
-    const usualMs = this.pauseMs(waitOptions, attempt, startedMs)
+    const usualMs = this.pauseMs(waitOptions, startedMs)
     await this.clock.sleep(Math.min(usualMs, remainingMs, allowedMs), waitOptions.signal)
   }
 
@@ -291,8 +295,8 @@ export class TaskService extends Service {
     }
   }
 
-  private pauseMs({pollIntervalMs}: WaitOptions, attempt: number, startedMs: number): number {
-    return pollIntervalMs ?? taskPollDelay(attempt, this.clock.now() - startedMs)
+  private pauseMs({pollIntervalMs}: WaitOptions, startedMs: number): number {
+    return pollIntervalMs ?? taskPollDelay(this.clock.now() - startedMs)
   }
 }
 

@@ -68,8 +68,8 @@ export abstract class GuestCloneCommand extends BaseCommand {
     const allowDuplicate = flags['allow-duplicate']
     const expected = {acceptsTemplate, allowDuplicate, name: args.name, vmid, start: false, waitFor: [], settings}
     const guests = await this.use(ExistingGuests)
-    const orExisting = <Created>(created: ResultAsync<Created, Failure>) =>
-      flags['if-not-exists'] ? guests.orExisting(created, this.guestType, expected, applyOptions(this, flags)) : created
+    const orExisting = <Created>(create: () => ResultAsync<Created, Failure>) =>
+      flags['if-not-exists'] ? guests.orExisting(create, this.guestType, expected, applyOptions(this, flags)) : create()
     if (flags['if-not-exists']) {
       const existing = await this.unwrap(
         guests.plan(this.guestType, {...expected, start: flags.start}, applyOptions(this, flags)),
@@ -99,10 +99,11 @@ export abstract class GuestCloneCommand extends BaseCommand {
       ...defined({description, format, pool, snapshot, storage, target, vmid}),
       ...newGuestPlacement(flags, await this.settings()),
     }
-    const plan = await this.unwrap(orExisting(planClone(await this.pve(), request)))
+    const pve = await this.pve()
+    const plan = await this.unwrap(orExisting(() => planClone(pve, request)))
     if (!('apply' in plan)) return this.present(plan, {text: createdText(plan, 0)})
 
-    const clone = {...plan, apply: (options: ApplyOptions) => orExisting(plan.apply(options))}
+    const clone = {...plan, apply: (options: ApplyOptions) => orExisting(() => plan.apply(options))}
     return runChange<ClonePreview, ClonedGuest | ExistingGuest>(this, clone, flags, {
       progress: `clone ${args.source} to ${args.name}`,
       planned: (preview) => `would create ${flags.start ? 'and start ' : ''}${cloneText(preview)}`,

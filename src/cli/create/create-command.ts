@@ -197,7 +197,8 @@ export abstract class GuestCreateCommand extends BaseCommand {
       const {request} = newBatches[index]!
       return {
         ...plan,
-        apply: (options) => guests.orExisting(plan.apply(options), this.guestType, expectedBy(kind, request), options),
+        apply: (options) =>
+          guests.orExisting(() => plan.apply(options), this.guestType, expectedBy(kind, request), options),
       }
     })
     return {plans: ok([...existingPlans, ...newPlans]), newBatches}

@@ -39,8 +39,8 @@ export function createdText(guest: CreatedGuest | ExistingGuest, seconds: number
     return `${existingText(guest)}${guest.changed ? ' and was started' : ''}${met === '' ? '' : `; ${met}`}`
   }
 
-  const {node, source, status, task, upid} = guest
-  if (task === undefined) return upid ?? ''
+  const {node, source, status, upid} = guest
+  if (upid !== undefined) return upid
 
   const running = status === 'running' ? ' and started' : ''
   return `${guestLabel(guest)} on ${node} created ${sourceText(source)}${running} in ${seconds}s`

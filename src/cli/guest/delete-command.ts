@@ -1,10 +1,15 @@
 import {Flags} from '@oclif/core'
 import {guestLabel, type Guest} from '../../domain/guest.js'
+import {remainingBackupWarnings, type BackupTotal} from '../../domain/guest/vmid-history.js'
 import {joinProse, type Prose} from '../../domain/text/advice.js'
 import {formatSize} from '../../domain/text/size.js'
 import {AgeService} from '../../services/guest/age.js'
 import {DeleteService, type DeletionOptions, type DeletionPreview, type GuestJobs} from '../../services/guest/delete.js'
-import {GuestService, type GuestChange} from '../../services/lookup/guests.js'
+import type {ReferenceCache} from '../../services/guest/volume-use.js'
+import {AbsenceCheck} from '../../services/lookup/absence.js'
+import {RunningCreations} from '../../services/lookup/creations.js'
+import type {GuestChange} from '../../services/lookup/guests.js'
+import {VmidHistories} from '../../services/lookup/vmid-history.js'
 import {ifExistsFlag, ageFlag, nativeFlag} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
 import {
@@ -44,17 +49,29 @@ export abstract class GuestDeleteCommand extends GuestActionCommand<DeleteFlags,
   protected readonly verb = 'delete'
   protected readonly past = 'deleted'
   #jobs: GuestJobs = {backups: undefined, replications: undefined}
+  readonly #references: ReferenceCache = new Map()
+  #backups: ReadonlyMap<number, BackupTotal> = new Map()
 
   protected override get ask(): AskWhen {
     return 'always'
   }
 
   protected override async select(names: readonly string[], flags: DeleteFlags): Promise<readonly Guest[]> {
-    const [first] = names
-    if (!flags['if-exists'] || first === undefined || isSelection(flags)) return super.select(names, flags)
+    if (!flags['if-exists']) return super.select(names, flags)
 
-    const guests = await this.use(GuestService)
-    const find = (name: string) => guests.findForDeletion(this.guestType, name)
+    const waitOptions = this.waitOptions(flags)
+    const [first] = names
+    if (first === undefined || isSelection(flags)) {
+      // A guest that is being created may match when it is complete, but it is not old.
+      if (isSelection(flags) && flags['older-than'] === undefined) {
+        await this.unwrap((await this.use(RunningCreations)).guestsAfter(this.guestType, () => false, waitOptions))
+      }
+
+      return super.select(names, flags)
+    }
+
+    const guests = await this.use(AbsenceCheck)
+    const find = (name: string) => guests.find(this.guestType, name, waitOptions)
     if (names.length === 1) return [await this.unwrap(find(first))]
 
     const remaining = await this.withoutAbsent(names, find)
@@ -75,12 +92,22 @@ export abstract class GuestDeleteCommand extends GuestActionCommand<DeleteFlags,
     return old
   }
 
-  protected override async prepare(): Promise<void> {
-    this.#jobs = await (await this.use(DeleteService)).guestJobs()
+  protected override async prepare(guests: readonly Guest[]): Promise<void> {
+    if (guests.length === 0) return
+
+    const [deletion, histories] = [await this.use(DeleteService), await this.use(VmidHistories)]
+    const [jobs, {backups}] = await Promise.all([deletion.guestJobs(), histories.backups()])
+    this.#jobs = jobs
+    this.#backups = backups
   }
 
   protected async plan(guest: Guest, flags: DeleteFlags) {
-    return (await this.use(DeleteService)).plan(guest, optionsFrom(flags), this.#jobs)
+    const options = {...optionsFrom(flags), references: this.#references}
+    const planned = await (await this.use(DeleteService)).plan(guest, options, this.#jobs)
+    return planned.map((plan) => ({
+      ...plan,
+      warnings: [...plan.warnings, ...remainingBackupWarnings(guest, this.#backups)],
+    }))
   }
 
   protected override planned(guest: Guest, preview: DeletionPreview, flags: DeleteFlags): Prose {

@@ -12,6 +12,8 @@ export interface ClusterResources {
    * available, without usage figures; see `asReported`.
    */
   readonly stalled?: readonly string[]
+  /** The nodes that were asked for their current guests in vain. Names and states of those guests may be outdated. */
+  readonly unanswered?: readonly string[]
   /** The storages that may hang. They are only looked up if a node is stalled. */
   readonly shares?: readonly string[]
 }

@@ -6,6 +6,7 @@ import {homelab, type Prose} from '../text/advice.js'
 /** A fault that the audit knows too has the audit's code. */
 type DoctorCode =
   | AuditCode
+  | 'backups-orphaned'
   | `ceph-${'degraded' | 'failed'}`
   | `certificate-${'expired' | 'expiring'}`
   | 'clock-wrong'

@@ -4,13 +4,15 @@ import {defined} from '../defined.js'
  * Marks guests that homelab has created: `<!-- homelab: 104 created 2026-12-20T22:50:00.000Z -->`. The web interface does not
  * show comments. A clone inherits the notes, but has another VMID.
  *
+ * Twelve random digits follow the milliseconds. After a lost reply, they prove which request has created the guest.
+ *
  * The time may be followed by `from=TEMPLATE`. If `apply` has created the guest, `set=NAME` comes next, which allows that set of files to prune it.
  *
  * Until the last step of the creation is done, the mark ends with `unfinished` and the fields of `Unfinished`. The notes are
  * the only free text that a clone request accepts, so the guest never exists without the mark.
  */
 const MARK =
-  /(?<!\s)\s*<!-- homelab: (\d+) created (\d{4}-\d\d-\d\dT[\d:.]+Z)(?: from=([\w.-]+))?(?: set=([\w.-]+))?( unfinished(?: [a-z]+=[\w.,-]*)*)? -->/g
+  /(?<!\s)\s*<!-- homelab: (\d+) created (\d{4}-\d\d-\d\dT[\d:.]+?)(\d{12})?Z(?: from=([\w.-]+))?(?: set=([\w.-]+))?( unfinished(?: [a-z]+=[\w.,-]*)*)? -->/g
 
 /** The facts that a retry needs to finish a guest, and cannot read from its half-changed configuration. */
 export interface Unfinished {
@@ -53,6 +55,8 @@ export interface BuildLease {
 export interface Origin {
   /** In ms since 1970. */
   readonly createdMs: number
+  /** From `newNonce`. */
+  readonly nonce?: string | undefined
   /** The name of the template that the guest was created from. */
   readonly from?: string | undefined
   /** The set of files that has created the guest. The name contains only letters, digits and `_.-`. */
@@ -60,13 +64,23 @@ export interface Origin {
   readonly unfinished?: Unfinished | undefined
 }
 
+/**
+ * Returns the random part of a mark.
+ * @param random uniform in [0, 1)
+ */
+export function newNonce(random: number): string {
+  return String(Math.floor(random * 1e12)).padStart(12, '0')
+}
+
 /** Adds the mark to the notes of a guest, and removes any other, e.g. that of the guest it was cloned from. */
-export function withOrigin(notes: unknown, vmid: number, {createdMs, from, set, unfinished}: Origin): string {
+export function withOrigin(notes: unknown, vmid: number, origin: Origin): string {
+  const {createdMs, from, nonce = '', set, unfinished} = origin
+  const time = new Date(createdMs).toISOString().replace('Z', `${nonce}Z`)
   // The name comes from the server, and must not end the comment.
   const source = from !== undefined && /^[\w.-]+$/.test(from) ? ` from=${from}` : ''
   const owner = set === undefined ? '' : ` set=${set}`
   const state = unfinished === undefined ? '' : ` ${unfinishedText(unfinished)}`
-  const mark = `<!-- homelab: ${vmid} created ${new Date(createdMs).toISOString()}${source}${owner}${state} -->`
+  const mark = `<!-- homelab: ${vmid} created ${time}${source}${owner}${state} -->`
   return `${withoutOrigin(notes)}\n\n${mark}`.trimStart()
 }
 
@@ -78,10 +92,10 @@ export function withoutOrigin(notes: unknown): string {
 /** Reads the mark of a guest; undefined if homelab did not create the guest, or if the mark was removed. */
 export function readOrigin(notes: unknown, vmid: number): Origin | undefined {
   const marks = typeof notes === 'string' ? [...notes.matchAll(MARK)] : []
-  const [, , time = '', from, set, state] = marks.find(([, owner]) => Number(owner) === vmid) ?? []
-  const createdMs = Date.parse(time)
+  const [, , time = '', nonce, from, set, state] = marks.find(([, owner]) => Number(owner) === vmid) ?? []
+  const createdMs = Date.parse(`${time}Z`)
   if (Number.isNaN(createdMs)) return undefined
-  return {createdMs, ...defined({from, set}), ...(state !== undefined && {unfinished: parseUnfinished(state)})}
+  return {createdMs, ...defined({nonce, from, set}), ...(state !== undefined && {unfinished: parseUnfinished(state)})}
 }
 
 /** When homelab created the guest, in ms since 1970; undefined if it did not, or if the mark was removed. */

@@ -10,6 +10,11 @@ export function isNameUnknown({name, status}: Pick<Guest, 'name' | 'status'>): b
   return name === undefined && status === 'unknown'
 }
 
+/** True if a guest, or its configuration, has the lock of the task that creates it. A killed task leaves it behind. */
+export function isBeingCreated({lock}: {readonly lock?: unknown}): boolean {
+  return lock === 'clone' || lock === 'create'
+}
+
 /** A hint for "not found" messages; undefined if the names of all guests of this type are known. */
 export function namelessHint(guests: readonly Guest[], type: GuestType | undefined): string | undefined {
   const nameless = guests.filter((guest) => isNameUnknown(guest) && (type === undefined || guest.type === type))

@@ -1,4 +1,4 @@
-import type {ResultAsync} from 'neverthrow'
+import {ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
 import {parseRetention} from '../../domain/backup/retention.js'
 import {compact} from '../../domain/compact.js'
@@ -87,6 +87,20 @@ export class JobRepository extends Repository {
       () => this.jobs.$(id).included_volumes.$get(),
       z.looseObject({children: records}),
     ).map(({children}) => children.map((row) => includedFrom(row)))
+  }
+
+  /**
+   * The names of all guests by VMID; undefined for a guest without one. Only the lists of guests with and without a backup
+   * job read names from the cluster's configuration, so they also know those of an offline node.
+   */
+  guestNames(): ResultAsync<ReadonlyMap<number, string | undefined>, Failure> {
+    const uncovered = requestRows('list the guests without a backup job', () =>
+      this.api.cluster['backup-info']['not-backed-up'].$get(),
+    ).map((rows) => rows.map((row) => ({vmid: asNumber(row.vmid) ?? 0, name: asText(row.name)})))
+    const covered = this.list().andThen((jobs) => ResultAsync.combine(jobs.map(({id}) => this.included(id))))
+    return ResultAsync.combine([uncovered, covered] as const).map(
+      ([others, ofJobs]) => new Map([...others, ...ofJobs.flat()].map(({name, vmid}) => [vmid, name])),
+    )
   }
 
   /**

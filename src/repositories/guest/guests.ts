@@ -36,7 +36,7 @@ export interface ShutdownOptions {
   readonly force?: boolean
 }
 
-interface DeleteOptions {
+export interface DeleteOptions {
   /** Also remove the guest from backup jobs, replication jobs and HA. */
   readonly purge?: boolean
   /** Also remove disks with this VMID that are in no configuration. */

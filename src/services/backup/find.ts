@@ -9,6 +9,7 @@ import {
   type Backup,
   type BackupReference,
 } from '../../domain/backup/backup.js'
+import {backupStoragesToList, type BackupPlace, type UnlistedStorage} from '../../domain/backup/places.js'
 import {isSafetyCopy} from '../../domain/backup/safety-copy.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {
@@ -20,14 +21,11 @@ import {
 } from '../../domain/cluster/stalled.js'
 import {defined} from '../../domain/defined.js'
 import {fail, failure, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
-import type {VolumeFile} from '../../domain/file/file.js'
 import {findGuestsByName, guestLabel, vmidIn, type Guest} from '../../domain/guest.js'
 import {ambiguousGuest} from '../../domain/guest/ambiguous.js'
 import {namelessHint} from '../../domain/guest/nameless.js'
 import {guestsOfJob} from '../../domain/job/job.js'
-import {nodeNotFound} from '../../domain/node/node.js'
 import type {StorageDefinition} from '../../domain/storage/definition.js'
-import type {NodeStorage} from '../../domain/storage/storage.js'
 import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
 import {formatTime} from '../../domain/time/format.js'
@@ -53,25 +51,11 @@ export interface BackupPlaces extends StorageAccess {
   readonly overwrites?: boolean
 }
 
-/** A storage that could not be listed. */
-export interface UnlistedStorage {
-  readonly storage: string
-  readonly node: string
-  readonly reason: string
-  /** True if the storage works, but the login lacks a privilege. */
-  readonly isDenied?: true
-  /** True if the storage was not asked, because its node is stalled. */
-  readonly isSkipped?: true
-}
-
 export interface BackupInventory {
   /** Newest first. Among copies of one backup, the one on the storage of the guest's job comes first. */
   readonly backups: readonly Backup[]
   readonly unseen: readonly UnlistedStorage[]
 }
-
-/** A storage and the nodes that can list it. A shared storage only needs to be listed once. */
-export type BackupPlace = Pick<VolumeFile, 'nodes' | 'shared' | 'storage'>
 
 interface ListingOptions extends StorageAccess {
   /** The login's privileges. With them, the list includes the backups that the login may not read. */
@@ -504,63 +488,6 @@ export function backupFrom({time, ...row}: BackupVolume, place: Pick<Backup, 'no
     ...(isSafetyCopy(row.volume, row.notes) && {safetyCopy: true}),
     ...place,
   }
-}
-
-/**
- * Returns the backup storages to list, and those that are unavailable.
- * Fails with `not-found` for an unknown node or storage, and `refused` if a named storage does not hold backups.
- */
-export function backupStoragesToList(
-  {nodes, stalled = [], storages}: ClusterResources,
-  {node, storages: named}: BackupPlaces,
-): Result<{requested: BackupPlace[]; unseen: UnlistedStorage[]}, Failure> {
-  if (node !== undefined && !nodes.some((nodeEntry) => nodeEntry.node === node)) return err(nodeNotFound(node, nodes))
-
-  const holding = storages.filter(({content}) => content.includes('backup'))
-  for (const storage of named ?? []) {
-    if (holding.some((nodeStorage) => nodeStorage.storage === storage)) continue
-
-    const known = storages.some((nodeStorage) => nodeStorage.storage === storage)
-    return fail(
-      known ? 'refused' : 'not-found',
-      known
-        ? `storage "${storage}" does not hold backups`
-        : `storage "${storage}" not found, disabled or not accessible`,
-      {
-        hint: `Storages for backups: ${[...new Set(holding.map((nodeStorage) => nodeStorage.storage))].sort().join(', ') || 'none'}`,
-        details: {storage, reason: known ? 'storage-content' : 'storage-unknown'},
-      },
-    )
-  }
-
-  const seen = holding.filter(
-    (nodeStorage) =>
-      (named === undefined || named.includes(nodeStorage.storage)) && (node === undefined || nodeStorage.node === node),
-  )
-  const online = new Set(nodes.filter(({status}) => status !== 'offline').map((nodeEntry) => nodeEntry.node))
-  const isStalled = (nodeStorage: NodeStorage): boolean => stalled.includes(nodeStorage.node)
-  const usable = (nodeStorage: NodeStorage): boolean =>
-    (nodeStorage.available || isStalled(nodeStorage)) && online.has(nodeStorage.node)
-  const requested: BackupPlace[] = []
-  const unseen: UnlistedStorage[] = []
-  for (const storage of new Set(seen.map((nodeStorage) => nodeStorage.storage))) {
-    const entries = seen
-      .filter((nodeStorage) => nodeStorage.storage === storage)
-      .sort((a, b) => Number(isStalled(a)) - Number(isStalled(b)) || naturalOrder(a.node, b.node))
-    const shared = entries.some((nodeStorage) => nodeStorage.shared)
-    const suitable = entries.filter((nodeStorage) => usable(nodeStorage)).map((nodeStorage) => nodeStorage.node)
-    if (shared && suitable.length > 0) requested.push({storage, shared, nodes: suitable})
-    if (!shared) for (const nodeName of suitable) requested.push({storage, shared, nodes: [nodeName]})
-
-    for (const unusable of entries.filter((entry) => !usable(entry))) {
-      if (shared && suitable.length > 0) continue
-
-      const reason = online.has(unusable.node) ? 'the storage is not available on this node' : 'the node is offline'
-      unseen.push({storage, node: unusable.node, reason})
-    }
-  }
-
-  return ok({requested, unseen})
 }
 
 function named(backup: Backup, guests: ReadonlyMap<number | undefined, Guest>): Backup {

@@ -26,6 +26,7 @@ import {guestLabel, guestNoun, findGuestsByName, type Guest, type GuestType} fro
 import {parseNics} from '../../domain/guest/address.js'
 import {haveSameUid, isBackupOf, uidOf} from '../../domain/guest/identity.js'
 import {checkGuestName} from '../../domain/guest/name.js'
+import {inheritanceWarnings, unansweredWarnings} from '../../domain/guest/vmid-history.js'
 import {checkVmid} from '../../domain/guest/vmid.js'
 import {startMemory} from '../../domain/placement/facts.js'
 import {missing} from '../../domain/placement/new-guest.js'
@@ -39,6 +40,7 @@ import {TakenCheck} from '../create/taken.js'
 import {AddressCheck} from '../guest-config/address-check.js'
 import {checkCanRestart} from '../guest/quorum.js'
 import {VolumeUseService} from '../guest/volume-use.js'
+import {VmidHistories} from '../lookup/vmid-history.js'
 import {ReachCheck} from '../placement/reach.js'
 import {Service} from '../service.js'
 import {BackupInventoryService} from './find.js'
@@ -213,6 +215,7 @@ export class RestorePreparation extends Service {
       // A test guest is temporary and only addressed by its VMID.
       const namesakes = request.isIsolatedLater === true ? [] : nameWarnings(plan.name, resources.guests)
       const {node, placement, warnings} = yield* placed
+      const history = await this.#vmidWarnings(base)
       const space = spaces.get(node) ?? uncheckedSpace(base)
       return ok({
         ...base,
@@ -220,9 +223,26 @@ export class RestorePreparation extends Service {
         placement,
         running: false,
         space,
-        warnings: [...plan.warnings, ...warnings, ...unchecked, ...inherited, ...namesakes, ...space.warnings],
+        warnings: [
+          ...plan.warnings,
+          ...warnings,
+          ...unchecked,
+          ...inherited,
+          ...namesakes,
+          ...history,
+          ...space.warnings,
+        ],
       })
     })
+  }
+
+  /** A guest that gets its own VMID back inherits only its own backups, and a test guest is in no job. */
+  async #vmidWarnings({backup, request, resources}: Draft): Promise<Prose[]> {
+    const {isIsolatedLater, vmid} = request
+    if (isIsolatedLater === true || (vmid !== undefined && vmid === backup.vmid)) return []
+
+    const history = await this.pve.service(VmidHistories).read(resources)
+    return [...(vmid === undefined ? [] : inheritanceWarnings(history, vmid)), ...unansweredWarnings(history)]
   }
 
   /** A guest that moves here keeps its MAC addresses and static IP addresses, so no other guest may have them. */

@@ -1,4 +1,5 @@
 import {err, errAsync, ok, ResultAsync, type Result} from 'neverthrow'
+import {backupStoragesToList, type BackupPlace} from '../../domain/backup/places.js'
 import {
   decideRetention,
   formatRetention,
@@ -25,7 +26,7 @@ import type {WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
 import {TaskService} from '../task/tasks.js'
 import {BackupChangeService} from './change.js'
-import {backupStoragesToList, skippedBackupsText, type BackupPlace, type BackupPlaces} from './find.js'
+import {skippedBackupsText, type BackupPlaces} from './find.js'
 import type {Owner} from './owners.js'
 
 interface PruneRequest {

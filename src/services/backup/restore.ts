@@ -14,9 +14,10 @@ import type {TaskReport} from '../../domain/task/task.js'
 import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {isAboutSkippedOptions, wasRestoreRefused} from '../../repositories/failure.js'
 import {NewGuestRepository} from '../../repositories/guest/guests.js'
+import {createTask, type CreationTask, type NewGuestRequest} from '../create/creation-task.js'
 import {NameClaim} from '../create/name-claim.js'
 import type {PlacementReport} from '../create/placement.js'
-import {createTask, NewGuestService, type CreationTask, type NewGuestRequest} from '../create/submit.js'
+import {NewGuestService} from '../create/submit.js'
 import {PowerService} from '../guest/power.js'
 import {checkCanRestart} from '../guest/quorum.js'
 import {makePlan, type Plan} from '../operation/plan.js'
@@ -156,6 +157,7 @@ export class BackupRestoreService extends Service {
       type,
       name: plan.name,
       ...defined({vmid, vmidsOn}),
+      ownVmid: prepared.kind === 'return' ? backup.vmid : undefined,
       parameters: parametersOf(type, backup, plan),
       taskType: taskTypeOf(type),
       leavesRemains: true,
@@ -185,6 +187,8 @@ export class BackupRestoreService extends Service {
     }
 
     const {task, vmid: madeVmid} = made.value
+    if (task === undefined) return fail('unexpected', 'the task of the restore is unknown')
+
     const fresh = {vmid: madeVmid, name: plan.name, type, node}
     // If another guest took the name, rename the restored guest instead of removing it: the restore may have taken
     // hours.

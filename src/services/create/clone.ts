@@ -150,8 +150,12 @@ function clone(
   return safeTry(async function* () {
     yield* checkNoWait(guest, options)
     const pending = yield* cloneOrCreate(pve, guest, options)
-    const facts = (vmid: number) => ({...previewClone(request, original, pending.guest, vmid), changed: true as const})
-    if (options.detach === true) return ok({...facts(pending.running.vmid), upid: pending.running.upid})
+    const facts = (newid: number) => ({
+      ...previewClone(request, original, pending.guest, newid),
+      changed: true as const,
+    })
+    const {upid, vmid} = pending.running
+    if (options.detach === true) return ok({...facts(vmid), ...defined({upid})})
 
     const made = yield* waitForTask(pve, pending, options)
     yield* claimName(pve, made, options)
@@ -160,7 +164,7 @@ function clone(
     }
 
     const status = await pve.repository(GuestRepository).status(made.fresh).unwrapOr('unknown')
-    return ok({...facts(made.fresh.vmid), status, task: made.task})
+    return ok({...facts(made.fresh.vmid), status, ...defined({task: made.task})})
   })
 }
 

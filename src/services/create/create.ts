@@ -27,6 +27,7 @@ import {
   withGuestName,
   type NamedBatch,
 } from './checks.js'
+import {cloneTask, createTask, type CreationTask} from './creation-task.js'
 import {GuestFinishService, hasSteps, type FinishStep, type FreshGuest, type Setup} from './finish.js'
 import {VmidPicker} from './free-vmid.js'
 import {findTemplateSource} from './from-template.js'
@@ -36,7 +37,7 @@ import {nativeCommands} from './native.js'
 import {createdReport, laterSteps, previewGuest, type CreatedGuest, type GuestPreview} from './report.js'
 import {vmidsFor, type GuestBatch, type GuestCreateRequest} from './request.js'
 import {planRootOptions} from './root-options.js'
-import {cloneTask, createTask, NewGuestService, type CreationTask, type RunningCreation} from './submit.js'
+import {NewGuestService, type RunningCreation} from './submit.js'
 
 export type GuestCreatePlan = Plan<GuestPreview, CreatedGuest> & {readonly guest: NumberedGuest}
 
@@ -60,7 +61,7 @@ interface PendingGuest {
 /** A guest that exists, and is neither configured nor started yet. */
 interface MadeGuest extends PendingGuest {
   readonly fresh: FreshGuest
-  readonly task: TaskReport
+  readonly task?: TaskReport
 }
 
 /**
@@ -106,7 +107,7 @@ function createGuest(pve: Pve, guest: NumberedGuest, options: ApplyOptions): Res
 
     const pending = yield* cloneOrCreate(pve, guest, options)
     const {vmid, upid} = pending.running
-    if (options.detach) return ok(createdReport(pending.guest, {vmid, upid}))
+    if (options.detach) return ok(createdReport(pending.guest, defined({vmid, upid})))
 
     const made = yield* waitForTask(pve, pending, options)
     yield* claimName(pve, made, options)
@@ -209,9 +210,15 @@ export function allocateVmids(
   resources: ClusterResources,
 ): ResultAsync<NumberedGuest[], Failure> {
   const requests = guests.map(({node, request, vmid}) => defined({vmid, span: vmidsFor(request).vmidsOn?.(node)}))
-  return new ResultAsync(pve.service(VmidPicker).suggest(requests, resources.guests)).map((vmids) =>
-    guests.map((guest, index) => ({...guest, firstVmid: vmids[index] as number})),
-  )
+  return pve
+    .service(VmidPicker)
+    .suggest(requests, resources)
+    .map((picked) =>
+      guests.map((guest, index) => {
+        const {vmid, warnings} = picked[index]!
+        return {...guest, firstVmid: vmid, warnings: [...guest.warnings, ...warnings]}
+      }),
+    )
 }
 
 /**
@@ -273,7 +280,7 @@ function plannedWrites({node, parameters, storages, type}: PlacedGuest): TaskWri
 export function waitForTask(pve: Pve, pending: PendingGuest, options: ApplyOptions): ResultAsync<MadeGuest, Failure> {
   const {guest, running} = pending
   return removingOnFailure(pve, guest, options, () => pve.service(NewGuestService).wait(running, options)).map(
-    ({task, vmid}) => ({...pending, task, fresh: freshGuest(guest, vmid)}),
+    ({task, vmid}) => ({...pending, ...defined({task}), fresh: freshGuest(guest, vmid)}),
   )
 }
 
@@ -318,7 +325,7 @@ export function start(pve: Pve, made: MadeGuest, setup: Setup): ResultAsync<Crea
     .start(setup)
     .map(({status, steps, warnings}) => {
       for (const text of warnings) setup.options.onWarning?.(prose`${guest.name}: ${text}`)
-      return createdReport(guest, {vmid: fresh.vmid, status, task, steps: [...downloads, ...steps], warnings})
+      return createdReport(guest, defined({vmid: fresh.vmid, status, task, steps: [...downloads, ...steps], warnings}))
     })
 }
 

@@ -1,4 +1,4 @@
-import {err, errAsync, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
+import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {compact} from '../../domain/compact.js'
 import {
@@ -16,17 +16,20 @@ import {readOrigin, type Unfinished} from '../../domain/guest-config/origin.js'
 import {rootOptionsIn} from '../../domain/guest-config/root-options.js'
 import {findGuestsByName, guestLabel, commandTopic, type Guest, type GuestType} from '../../domain/guest.js'
 import {ambiguousGuest} from '../../domain/guest/ambiguous.js'
-import {checkNotNameless} from '../../domain/guest/nameless.js'
+import {checkNotNameless, isBeingCreated} from '../../domain/guest/nameless.js'
 import {pollDelay} from '../../domain/task/task.js'
 import {homelab, prose, type Prose} from '../../domain/text/advice.js'
+import {awakeTime} from '../../domain/time/clock.js'
 import {until} from '../../domain/time/until.js'
 import {Visibility} from '../access/visibility.js'
 import {checkAsRoot, rootKeys, rootNote} from '../guest-config/as-root.js'
 import {PowerService} from '../guest/power.js'
 import {ProgramWatch} from '../guest/program-watch.js'
 import {WaitService, type StartedGuest} from '../guest/wait.js'
+import {RunningCreations} from '../lookup/creations.js'
 import {locateGuest} from '../lookup/follow-guest.js'
 import {guestChange} from '../lookup/guests.js'
+import {NameConflicts} from '../lookup/namesakes.js'
 import {makePlan, type ApplyOptions, type Plan} from '../operation/plan.js'
 import {pollingOptions, type WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
@@ -36,6 +39,8 @@ import type {GuestKind, UnfinishedGuest} from './kind.js'
 import type {GuestCreateRequest} from './request.js'
 import {untrustedSource} from './root-options.js'
 import {checkScriptRoute} from './setup-script.js'
+
+const MAX_CREATIONS = 3
 
 type Config = Readonly<Record<string, unknown>>
 
@@ -127,9 +132,14 @@ export class ExistingGuests extends Service {
    * @returns `locked` if the task that created the guest was interrupted; `conflict` if this command cannot complete the guest;
    * `node-offline` if a nameless guest of an offline node may be the expected one
    */
-  plan(type: GuestType, expected: Expected, options: WaitOptions): ResultAsync<ExistingPlan | undefined, Failure> {
+  plan(
+    type: GuestType,
+    expected: Expected,
+    options: WaitOptions,
+    {isContested = false} = {},
+  ): ResultAsync<ExistingPlan | undefined, Failure> {
     return this.steps<ExistingPlan | undefined>(async function* () {
-      const listed = yield* await this.find(type, expected, options)
+      const listed = yield* await this.find(type, expected, options, isContested)
       if (listed === undefined) return ok(undefined)
 
       // A clone moves to its node and joins its pool when its task ends, which may have been after the list was read.
@@ -150,23 +160,31 @@ export class ExistingGuests extends Service {
     })
   }
 
-  /** Recovers from a failed creation: if another client has just created the same guest, uses that guest. */
+  /** Runs a creation. If another client has just created the same guest, uses that guest instead. */
   orExisting<Created>(
-    created: ResultAsync<Created, Failure>,
+    create: () => ResultAsync<Created, Failure>,
     type: GuestType,
     expected: Expected,
     options: WaitOptions,
   ): ResultAsync<Created | ExistingGuest, Failure> {
-    return created.orElse((failed) =>
-      failed.kind === 'already-exists' || failed.kind === 'vmid-conflict'
-        ? this.plan(type, expected, options).andThen((plan) => {
-            if (plan === undefined) return errAsync(failed)
+    return this.steps<Created | ExistingGuest>(async function* () {
+      for (let attempt = 1; ; attempt++) {
+        const created = await create()
+        if (created.isOk()) return created
 
-            for (const warning of plan.warnings) options.onWarning?.(warning)
-            return plan.apply(options)
-          })
-        : errAsync(failed),
-    )
+        const {kind} = created.error
+        if (kind !== 'already-exists' && kind !== 'vmid-conflict') return created
+
+        const plan = yield* this.plan(type, expected, options, {isContested: true})
+        if (plan !== undefined) {
+          for (const warning of plan.warnings) options.onWarning?.(warning)
+          return plan.apply(options)
+        }
+
+        // Slow clients can each give up the name for the other.
+        if (kind === 'vmid-conflict' || attempt === MAX_CREATIONS) return created
+      }
+    })
   }
 
   private keep(guest: Guest, config: Config, {settings, start, waitFor}: Expected): ResultAsync<ExistingPlan, Failure> {
@@ -272,65 +290,68 @@ export class ExistingGuests extends Service {
     })
   }
 
+  /** @param isContested true if another client has just taken the name, so that more of them may be at work */
   private async find(
     type: GuestType,
-    {acceptsTemplate, allowDuplicate, name, vmid}: Expected,
+    expected: Expected,
     options: WaitOptions,
+    isContested: boolean,
   ): Promise<Result<Guest | undefined, Failure>> {
-    const what = 'a guest that is being created'
-    return until(
-      async () => {
-        const current = await this.cluster.current({type})
-        if (current.isErr()) return err(current.error)
+    const {allowDuplicate, name, vmid} = expected
+    const creations = this.pve.service(RunningCreations)
+    const isWanted = (guest: Guest) => guest.type === type && guest.name === name
+    let contestedSinceMs: number | undefined
 
-        const guests = current.value.guests.filter((guest) => guest.type === type && !guest.template)
-        const template = current.value.guests
-          .filter((guest) => guest.type === type && guest.template && guest.name === name)
-          .find((guest) => acceptsTemplate?.(guest, current.value))
-        const [guest = template, ...others] = guests.filter((candidate) => candidate.name === name)
-        if (others.length > 0 && guest !== undefined) return err(ambiguousGuest(name, [guest, ...others], type))
-        if (await (guest === undefined ? this.isCloning(guests) : this.isCreating(guest))) {
-          options.onStep?.({text: `waiting for ${what}`})
-          return undefined
+    const poll = () =>
+      this.steps<{readonly guest: Guest | undefined} | undefined>(async function* () {
+        let resources = yield* this.cluster.current({type})
+        const [listed, another] = candidates(type, expected, resources)
+        if (listed === undefined || listed.lock !== undefined || another !== undefined || isContested) {
+          resources = yield* await creations.guestsAfter(type, isWanted, options)
         }
 
-        if (guest !== undefined || allowDuplicate === true) return ok(guest)
-        return checkNotNameless({name, type, vmid}, guests, 'add --vmid or --allow-duplicate').map(() => undefined)
+        const found = candidates(type, expected, resources)
+        const [guest] = found
+        if (found.length > 1) {
+          // The clients that have lost a race for the name are about to remove their guests.
+          contestedSinceMs ??= awakeTime(this.clock)
+          const patienceMs = await this.pve.service(NameConflicts).patienceFor(found)
+          const isOver = awakeTime(this.clock) - contestedSinceMs >= patienceMs
+          return isOver ? err(ambiguousGuest(name, found, type)) : ok(undefined)
+        }
+
+        if (guest !== undefined) return ok((await this.isMoving(guest)) ? undefined : {guest})
+        if (allowDuplicate === true) return ok({guest})
+
+        const guests = resources.guests.filter(({template}) => !template)
+        return checkNotNameless({name, type, vmid}, guests, 'add --vmid or --allow-duplicate').map(() => ({guest}))
+      })
+
+    const what = 'a guest that is being created'
+    return until<Result<Guest | undefined, Failure>>(
+      async () => {
+        const polled = await poll()
+        if (polled.isErr() || polled.value !== undefined) return polled.map((found) => found?.guest)
+
+        options.onStep?.({text: `waiting for ${what}`})
+        return undefined
       },
       pollingOptions(options, this.clock, pollDelay, what),
     )
   }
 
-  /** True if a VM without a name is being cloned. It gets its name after the first disk was copied, and may be the expected one. */
-  private async isCloning(guests: readonly Guest[]): Promise<boolean> {
-    if (!guests.some(({lock, name, type}) => type === 'qemu' && lock === 'clone' && name === undefined)) return false
+  /** True if a new clone is being migrated to its node. The task continues even if its command was killed. */
+  private async isMoving({lock, status, vmid}: Guest): Promise<boolean> {
+    if (lock !== 'migrate' || status === 'running') return false
 
-    // After a power failure, an interrupted clone stays locked, so its task must be running.
-    const tasks = await this.taskList.recent()
-    return tasks.unwrapOr([]).some(({state, type}) => type === 'qmclone' && state === 'running')
-  }
-
-  /** True if the guest's creation or offline migration is still running. The task continues even if its command was killed. */
-  private async isCreating(guest: Guest): Promise<boolean> {
-    const isMoving = guest.lock === 'migrate' && guest.status !== 'running'
-    if (!isMoving && guest.lock !== 'clone' && guest.lock !== 'create') return false
-
-    const tasks = await this.taskList.recent()
-    const [clone, ...own] =
-      guest.type === 'qemu' ? ['qmclone', 'qmcreate', 'qmigrate'] : ['vzclone', 'vzcreate', 'vzmigrate']
-    // A clone task is listed under the VMID of its source, not that of the new guest.
-    return tasks
-      .unwrapOr([])
-      .some(
-        ({id, state, type}) =>
-          state === 'running' && (type === clone || (own.includes(type) && id === String(guest.vmid))),
-      )
+    const tasks = await this.taskList.recent().unwrapOr([])
+    return tasks.some((task) => task.state === 'running' && /^(?:q|vz)migrate$/.test(task.type) && task.vmid === vmid)
   }
 
   /** Status of the guest. Fails if it is still locked by its creation. */
   private checkUnlocked(guest: Guest): ResultAsync<Guest['status'], Failure> {
     return this.guests.current(guest).andThen(({lock, status}) => {
-      if (lock !== 'clone' && lock !== 'create') return ok(status as Guest['status'])
+      if (!isBeingCreated({lock})) return ok(status as Guest['status'])
 
       const topic = commandTopic(guest.type)
       return fail('locked', `${guestLabel(guest)} on ${guest.node} exists, but its creation has not finished`, {
@@ -339,6 +360,13 @@ export class ExistingGuests extends Service {
       })
     })
   }
+}
+
+/** The guests with the expected name, or else the template that such a guest has become. */
+function candidates(type: GuestType, {acceptsTemplate, name}: Expected, resources: ClusterResources): Guest[] {
+  const named = resources.guests.filter((guest) => guest.type === type && guest.name === name)
+  const guests = named.filter(({template}) => !template)
+  return guests.length > 0 ? guests : compact([named.find((template) => acceptsTemplate?.(template, resources))])
 }
 
 /** All steps that complete an unfinished guest. Options that it already has are not set again. */

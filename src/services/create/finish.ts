@@ -10,6 +10,7 @@ import type {GuestOptions} from '../../domain/guest-config/options.js'
 import {readOrigin, withOrigin, withoutOrigin, type CloneMigration} from '../../domain/guest-config/origin.js'
 import {rootOptionsIn, withoutRootOptions} from '../../domain/guest-config/root-options.js'
 import {commandTopic, guestLabel, type GuestOnNode} from '../../domain/guest.js'
+import {configuredName} from '../../domain/guest/identity.js'
 import type {WaitCondition} from '../../domain/guest/wait-condition.js'
 import {hasFilledPool} from '../../domain/storage/pool-watch.js'
 import type {TaskReport} from '../../domain/task/task.js'
@@ -21,6 +22,7 @@ import {setAsRoot} from '../guest-config/as-root.js'
 import {DeletionQueue} from '../guest/deletion-queue.js'
 import {ProgramWatch} from '../guest/program-watch.js'
 import {SeedImages} from '../guest/seed-images.js'
+import {startDeletion} from '../guest/start-deletion.js'
 import {WaitService} from '../guest/wait.js'
 import {locateGuest} from '../lookup/follow-guest.js'
 import {orUnknown} from '../lookup/guests.js'
@@ -525,8 +527,21 @@ export class GuestFinishService extends Service {
 
     // After a rejected setting, backup jobs that list this VMID must still cover the corrected guest.
     const purge = cause.kind !== 'invalid-parameter'
-    const destroy = () => this.follow(() => this.guests.delete(guest, {purge}), `removal of ${label}`, waitOptions)
-    return this.pve.service(DeletionQueue).run(volumesToDelete(guest, config), waitOptions, destroy)
+    const named = {
+      ...guest,
+      name: configuredName(config) ?? guest.name,
+      status: 'stopped' as const,
+      template: false,
+      tags: [],
+    }
+    const destroy = () =>
+      new ResultAsync(startDeletion(this.pve, named, {purge}, waitOptions)).andThen((upid) => {
+        waitOptions.onStep?.({text: `removal of ${label}`})
+        return this.tasks.waitOk(upid, `removal of ${label}`, waitOptions)
+      })
+    return this.pve
+      .service(DeletionQueue)
+      .run(volumesToDelete(guest, config), waitOptions, () => retryIfLocked(destroy))
   }
 }
 

@@ -1,78 +1,98 @@
-import {err, ok, type Result} from 'neverthrow'
+import {ok, type ResultAsync} from 'neverthrow'
+import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {compact} from '../../domain/compact.js'
 import {fail, type Failure} from '../../domain/failure.js'
-import type {Guest} from '../../domain/guest.js'
-import {chooseVmid, freeVmid, type VmidSpan} from '../../domain/guest/vmid.js'
+import {inheritanceWarnings, unansweredWarnings, vmidsWithHistory} from '../../domain/guest/vmid-history.js'
+import {chooseVmid, DEFAULT_VMID_RANGE, freeVmid, type VmidSpan} from '../../domain/guest/vmid.js'
+import type {Prose} from '../../domain/text/advice.js'
 import {isVmidRetired, isVmidTaken} from '../../repositories/failure.js'
+import type {Pve} from '../../repositories/pve.js'
+import {VmidHistories} from '../lookup/vmid-history.js'
 import type {WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
 
 /** Limits the requests that look for an unused VMID outside a configured range. */
 const MAX_SKIPPED = 100
 
-/** A new guest with a fixed VMID, or with a range to choose from. Without either, it gets the lowest free VMID. */
+/** A new guest with a fixed VMID, or with a range to choose from. Without either, the datacenter's range applies. */
 interface VmidRequest {
   readonly vmid?: number
   readonly span?: VmidSpan
 }
 
-/** Chooses VMIDs for new guests. They cannot be reserved, so a VMID is only certain when the guest exists. */
+interface PickedVmid {
+  readonly vmid: number
+  /** What the guest inherits from earlier guests with this VMID. */
+  readonly warnings: readonly Prose[]
+}
+
+/**
+ * Chooses VMIDs for new guests. They cannot be reserved, so a VMID is only certain when the guest exists.
+ *
+ * A VMID that still has backups, or that a backup job names, is chosen only if its range has no other free one. The new
+ * guest would take the deleted guest's place in that job, which would then prune the old backups.
+ */
 export class VmidPicker extends Service {
   /** VMIDs already picked in this run, so that parallel creations never get the same VMID. */
   private readonly given = new Set<number>()
+  private histories = this.pve.service(VmidHistories)
 
   /** Reserves VMIDs for other guests of this run, so that they are not picked. */
   reserve(vmids: readonly number[]): void {
     for (const vmid of vmids) this.give(vmid)
   }
 
-  /** VMIDs to try first, for guests that are planned together. */
-  async suggest(
-    requests: readonly VmidRequest[],
-    guests: readonly Pick<Guest, 'vmid'>[],
-  ): Promise<Result<number[], Failure>> {
-    const used = new Set([...this.given, ...compact([...guests, ...requests].map(({vmid}) => vmid))])
-    const vmids: number[] = []
-    let next: number | undefined
-    for (const {span, vmid} of requests) {
-      let free = vmid ?? (span === undefined ? undefined : freeVmid(span, used))
-      if (free === undefined) {
-        if (next === undefined) {
-          const suggested = await this.cluster.nextId()
-          if (suggested.isErr()) return err(suggested.error)
+  /** Uses the backups and jobs that other services of the same command have read, so that they are read once. */
+  shareHistoryWith(pve: Pve): void {
+    this.histories = pve.service(VmidHistories)
+  }
 
-          next = suggested.value
+  /** VMIDs to try first, for guests that are planned together. */
+  suggest(requests: readonly VmidRequest[], resources: ClusterResources): ResultAsync<PickedVmid[], Failure> {
+    return this.steps(async function* () {
+      const history = await this.histories.read(resources)
+      const inherited = vmidsWithHistory(history)
+      const used = new Set([...this.given, ...compact([...resources.guests, ...requests].map(({vmid}) => vmid))])
+      const freshIn = (span: VmidSpan) => freeVmid(span, new Set([...used, ...inherited])) ?? freeVmid(span, used)
+
+      const picked: PickedVmid[] = []
+      let next: number | undefined
+      let last: number | undefined
+      for (const {span, vmid} of requests) {
+        let free = vmid ?? (span === undefined ? undefined : freshIn(span))
+        if (free === undefined) {
+          next ??= yield* this.cluster.nextId()
+          while (used.has(next)) next++
+
+          if (inherited.includes(next)) last ??= await this.lastVmid()
+
+          free = freshIn({first: next, last: last ?? next}) ?? next
         }
 
-        while (used.has(next)) next++
-        free = next
+        used.add(free)
+        const unanswered = picked.length === 0 ? unansweredWarnings(history) : []
+        picked.push({vmid: this.give(free), warnings: [...inheritanceWarnings(history, free), ...unanswered]})
       }
 
-      used.add(free)
-      vmids.push(this.give(free))
-    }
-
-    return ok(vmids)
+      return ok(picked)
+    })
   }
 
   /**
    * Picks a free VMID in the datacenter's range: the lowest one at first, then from a growing pool after each conflict.
    * @param lost VMIDs that other clients took first
    * @param span pick from this range instead; fails with `no-capacity` if it is full
+   * @param own the VMID that a restored guest had, which it gets back if that is possible
    */
-  async pick(lost: ReadonlySet<number>, span?: VmidSpan): Promise<Result<number, Failure>> {
-    if (span !== undefined) return this.pickFrom(span, lost)
+  pick(lost: ReadonlySet<number>, span?: VmidSpan, own?: number): ResultAsync<PickedVmid, Failure> {
+    return this.steps<PickedVmid>(async function* () {
+      if (own !== undefined && (await this.isAvailable(own, span))) return ok({vmid: this.give(own), warnings: []})
 
-    const suggested = await this.cluster.nextId()
-    if (suggested.isErr()) return suggested
-    if (lost.size === 0 && !this.given.has(suggested.value)) return ok(this.give(suggested.value))
-
-    const [resources, range] = await Promise.all([this.cluster.resources('vm'), this.cluster.vmidRange()])
-    // Without the privilege to read the range, only the server's suggestion is certain to be valid.
-    if (range.isErr()) return suggested
-
-    const used = resources.isOk() ? resources.value.guests.map(({vmid}) => vmid) : []
-    return ok(this.choose(suggested.value, lost, used, range.value.upper))
+      const history = await this.histories.read()
+      const inherited = vmidsWithHistory(history)
+      const vmid = yield* span === undefined ? this.pickAny(lost, inherited) : this.pickFrom(span, lost, inherited)
+      return ok({vmid, warnings: inheritanceWarnings(history, vmid)})
+    })
   }
 
   /** Excludes a VMID that the datacenter does not reuse, and all unusable ones that directly follow it. */
@@ -86,24 +106,65 @@ export class VmidPicker extends Service {
     }
   }
 
-  private async pickFrom(span: VmidSpan, lost: ReadonlySet<number>): Promise<Result<number, Failure>> {
-    const resources = await this.cluster.resources('vm')
-    if (resources.isErr()) return err(resources.error)
+  private async isAvailable(vmid: number, span: VmidSpan | undefined): Promise<boolean> {
+    const isInRange = span === undefined || (vmid >= span.first && vmid <= span.last)
+    return isInRange && !this.given.has(vmid) && (await this.cluster.checkNewVmid(vmid)).isOk()
+  }
 
-    const used = resources.value.guests.map(({vmid}) => vmid)
-    const lowest = freeVmid(span, new Set([...used, ...lost, ...this.given]))
-    if (lowest !== undefined) return ok(this.choose(lowest, lost, used, span.last + 1))
-    return fail('no-capacity', `no VMID from ${span.first} to ${span.last} is free`, {
-      hint: 'Pass another VMID or range to --vmid, or extend vmids in the configuration',
-      details: {field: 'vmids', first: span.first, last: span.last},
+  private pickAny(lost: ReadonlySet<number>, inherited: readonly number[]): ResultAsync<number, Failure> {
+    return this.steps(async function* () {
+      const first = yield* this.cluster.nextId()
+      const isFresh = !inherited.includes(first)
+      if (isFresh && lost.size === 0 && !this.given.has(first)) return ok(this.give(first))
+
+      const [resources, range] = await Promise.all([this.cluster.resources('vm'), this.cluster.vmidRange()])
+      // Without the privilege to read the range, only the server's suggestion is certain to be valid.
+      if (range.isErr() && isFresh) return ok(first)
+
+      const used = resources.isOk() ? resources.value.guests.map(({vmid}) => vmid) : []
+      const last = range.unwrapOr(DEFAULT_VMID_RANGE).upper - 1
+      return ok(this.choose({first, last}, lost, used, inherited) ?? first)
     })
   }
 
-  private choose(lowest: number, lost: ReadonlySet<number>, used: readonly number[], upper: number): number {
-    const taken = new Set([...used, ...lost, ...this.given])
-    let next = lowest
-    while (taken.has(next) && next + 1 < upper) next++
-    return this.give(chooseVmid(next, lost.size, taken, {lower: next, upper}, () => this.clock.random()))
+  private pickFrom(
+    span: VmidSpan,
+    lost: ReadonlySet<number>,
+    inherited: readonly number[],
+  ): ResultAsync<number, Failure> {
+    return this.cluster.resources('vm').andThen(({guests}) => {
+      const used = guests.map(({vmid}) => vmid)
+      const chosen = this.choose(span, lost, used, inherited)
+      if (chosen !== undefined) return ok(chosen)
+      return fail('no-capacity', `no VMID from ${span.first} to ${span.last} is free`, {
+        hint: 'Pass another VMID or range to --vmid, or extend vmids in the configuration',
+        details: {field: 'vmids', first: span.first, last: span.last},
+      })
+    })
+  }
+
+  /** Returns undefined if the range is full. */
+  private choose(
+    span: VmidSpan,
+    lost: ReadonlySet<number>,
+    used: readonly number[],
+    inherited: readonly number[],
+  ): number | undefined {
+    const taken = [...used, ...lost, ...this.given]
+    for (const avoided of [new Set([...taken, ...inherited]), new Set(taken)]) {
+      const lowest = freeVmid(span, avoided)
+      if (lowest === undefined) continue
+
+      const range = {lower: lowest, upper: span.last + 1}
+      return this.give(chooseVmid(lowest, lost.size, avoided, range, () => this.clock.random()))
+    }
+
+    return undefined
+  }
+
+  /** The end of the datacenter's range, or of the default one if the login may not read it. */
+  private async lastVmid(): Promise<number> {
+    return (await this.cluster.vmidRange().unwrapOr(DEFAULT_VMID_RANGE)).upper - 1
   }
 
   /** Marks a VMID as chosen, before another guest of this run can choose it. */

@@ -36,6 +36,7 @@ import {Visibility} from '../access/visibility.js'
 import {privilegedRefusal} from '../guest-config/as-root.js'
 import {chooseNode} from '../lookup/node.js'
 import {ReachCheck, type ReachNeeds} from '../placement/reach.js'
+import type {CloneRequest} from './creation-task.js'
 import {findTemplate} from './find-template.js'
 import type {SetupSteps} from './finish.js'
 import type {CloneSettings, CreationSource, PlacedGuest, TemplateClone, UnfinishedGuest} from './kind.js'
@@ -43,7 +44,6 @@ import {migrationNotes, migrationRoutes, nativeMigration} from './migrate-clone.
 import {nativeOptions, nativeResize} from './native.js'
 import {placementReport, withClassReason} from './placement.js'
 import {memoryFor, nodeRequirements, type GuestCreateRequest, type NamedGuest} from './request.js'
-import type {CloneRequest} from './submit.js'
 import {TakenCheck} from './taken.js'
 
 type Config = Readonly<Record<string, unknown>>

@@ -11,10 +11,10 @@ import type {StorageNeed, VolumeSpaceNeed} from '../../domain/placement/new-gues
 import type {Prose} from '../../domain/text/advice.js'
 import type {Pve} from '../../repositories/pve.js'
 import type {ApplyOptions} from '../operation/plan.js'
+import type {CloneRequest} from './creation-task.js'
 import type {FinishStep, SetupSteps} from './finish.js'
 import type {GuestPlace} from './placement.js'
 import type {GuestCreateRequest, NamedGuest} from './request.js'
-import type {CloneRequest} from './submit.js'
 
 /** What differs between creating VMs (`vm.ts`), creating containers (`container.ts`) and importing VMs. */
 export interface GuestKind<R extends GuestCreateRequest> {

@@ -4,6 +4,7 @@ import {guestLabel, commandTopic, type Guest} from '../../domain/guest.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {ConfigRepository} from '../../repositories/guest/config.js'
 import {NameConflicts, fallbackName} from '../lookup/namesakes.js'
+import {retryIfLost} from '../operation/repeat.js'
 import {uninterruptible, type WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
 import {GuestFinishService, type FreshGuest} from './finish.js'
@@ -39,7 +40,9 @@ export class NameClaim extends Service {
     const {name, node, type, vmid} = guest
     const spare = fallbackName(name, vmid)
     const values = type === 'qemu' ? {name: spare} : {hostname: spare}
-    const renamed = await this.configs.change(guest, `rename ${guestLabel(guest)}`, values, {inTask: false})
+    const renamed = await retryIfLost(() =>
+      this.configs.change(guest, `rename ${guestLabel(guest)}`, values, {inTask: false}),
+    )
     const left = {...guest, name: renamed.isOk() ? spare : name}
     const cause = failure('already-exists', `${guestLabel(other)} on ${other.node} was created at the same time`, {
       details: {names: [name], vmids: [other.vmid]},

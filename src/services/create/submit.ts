@@ -1,12 +1,11 @@
-import {err, ok, type Result, type ResultAsync} from 'neverthrow'
-import {fail, hasTaskEnded, withDetails, type Failure} from '../../domain/failure.js'
-import type {GuestOptions} from '../../domain/guest-config/options.js'
-import {withOrigin, type Unfinished} from '../../domain/guest-config/origin.js'
-import {guestLabel, commandTopic, type Guest, type GuestType} from '../../domain/guest.js'
-import type {GuestRequirements} from '../../domain/placement/new-guest.js'
+import {err, ok, type Result} from 'neverthrow'
+import {fail, failure, hasReason, hasTaskEnded, withDetails, type Failure} from '../../domain/failure.js'
+import {guestLabel, commandTopic} from '../../domain/guest.js'
 import {hasFilledPool} from '../../domain/storage/pool-watch.js'
-import type {TaskReport} from '../../domain/task/task.js'
+import {hasBegunDisks} from '../../domain/task/clone-log.js'
+import {pollDelay, type TaskReport} from '../../domain/task/task.js'
 import {homelab, prose} from '../../domain/text/advice.js'
+import {until} from '../../domain/time/until.js'
 import {
   isDiskLock,
   isLockTimeout,
@@ -15,76 +14,25 @@ import {
   isVmidRetired,
   isVmidTaken,
 } from '../../repositories/failure.js'
-import {GuestRepository, NewGuestRepository, type CloneOptions} from '../../repositories/guest/guests.js'
-import type {Pve} from '../../repositories/pve.js'
 import type {ApplyOptions} from '../operation/plan.js'
-import {recoverTask, type ExpectedTask} from '../operation/repeat.js'
-import {checkDeadline} from '../operation/wait-options.js'
+import {recoverTask} from '../operation/repeat.js'
+import {checkDeadline, pollingOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
-import {PoolGuard, type TaskWrites} from '../storage/pool-guard.js'
+import {PoolGuard} from '../storage/pool-guard.js'
+import {TaskService} from '../task/tasks.js'
+import type {CreationTask} from './creation-task.js'
 import {VmidPicker} from './free-vmid.js'
-import type {Handover} from './request.js'
+import {LostReplies} from './lost-reply.js'
 
 /**
  * Maximum number of attempts if other clients take the VMID. The number of VMIDs to choose from doubles each time, so even with
  * 25 clients about five attempts are enough.
  */
 const MAX_RACES = 40
+/** How often a request is sent if it is lost on its way. */
+const MAX_SENDS = 6
 /** Retry interval in ms while another clone locks the container. */
 const BUSY_POLL_MS = 1000
-
-interface NewGuestOptions {
-  readonly name: string
-  /** Requested VMID, which is never changed; undefined: choose a free one. */
-  readonly vmid?: number
-  /** The free VMID to try first. */
-  readonly firstVmid?: number | undefined
-  /** Range of free VMIDs for a node. */
-  readonly vmidsOn?: GuestRequirements['vmidsOn']
-  /** Rules out a free VMID. It is not asked about a requested one. */
-  readonly isUnsafeVmid?: (vmid: number) => Promise<boolean>
-  /** Marks the guest as unfinished, because further steps follow. */
-  readonly unfinished?: Unfinished | undefined
-  readonly handover?: Handover | undefined
-  /** The volumes that the task fills with data. */
-  readonly writes: TaskWrites
-}
-
-/** A new guest with all its options but the VMID. */
-export interface NewGuestRequest extends NewGuestOptions {
-  readonly type: GuestType
-  readonly parameters: GuestOptions
-  /** Type of the task, if it is not `qmcreate` or `vzcreate`. */
-  readonly taskType?: string
-  /** True if a failed task does not remove the guest. Then there is no retry, because it would create a second one. */
-  readonly leavesRemains?: true
-}
-
-/** A clone with all its options but the VMID. */
-export interface CloneRequest extends Pick<NewGuestOptions, 'writes'> {
-  readonly source: Guest
-  /** The notes of the source, which the clone inherits unless its options have others. */
-  readonly sourceNotes: unknown
-  readonly options: Omit<CloneOptions, 'newid'>
-}
-
-/** How to start the Proxmox task that creates a guest, with any VMID. */
-export interface CreationTask extends NewGuestOptions {
-  readonly node: string
-  /** Describes the operation for messages: `creation of web (VM 104)`. */
-  describe(vmid: number): string
-  send(vmid: number): ResultAsync<string, Failure>
-  /** The task to search for if the response is lost. */
-  task(vmid: number): ExpectedTask
-  /**
-   * Checks that a guest is ours after its task was found following a lost response. Another client could have used the
-   * same VMID.
-   */
-  isOurs?(vmid: number): ResultAsync<boolean, Failure>
-  readonly leavesRemains?: true
-  /** The container to clone, which is locked while another clone of it is running. */
-  readonly clonedContainer?: Guest
-}
 
 /** The VMID conflicts of one guest so far. */
 interface Races {
@@ -93,101 +41,27 @@ interface Races {
   lockTimeouts?: number
   /** VMIDs that other clients took first. */
   readonly lost: Set<number>
+  /** The requests for the current VMID whose replies were lost. Each of them may still create the guest. */
+  unanswered?: {readonly sinceMs: number; count: number} | undefined
 }
 
 /** A creation task that has started. */
 export interface RunningCreation {
   readonly creation: CreationTask
   readonly vmid: number
-  readonly upid: string
-  /** False if the response was lost, and the task was found in the task list. */
-  readonly isAnswered: boolean
+  /** Absent if the reply was lost, and the guest is complete. */
+  readonly upid?: string | undefined
+  /** True if the task was found in the task list, and may be another client's. */
+  readonly isUnproved?: boolean
   readonly races: Races
 }
 
+type Attempt = Pick<RunningCreation, 'creation' | 'races' | 'vmid'>
+
 interface SubmittedGuest {
   readonly vmid: number
-  /** Contains only the UPID if the command did not wait. */
-  readonly task: TaskReport
-}
-
-/** The task of `POST /nodes/{node}/{type}`, which creates or restores a guest. */
-export function createTask(pve: Pve, request: NewGuestRequest, node: string): CreationTask {
-  const {name, parameters, taskType, type} = request
-  // A restored guest keeps the notes of its backup.
-  const withNotes = (vmid: number): GuestOptions =>
-    taskType === undefined
-      ? {...parameters, description: stampNotes(pve, request, parameters['description'], vmid, templateOf(parameters))}
-      : parameters
-  return {
-    ...request,
-    node,
-    describe: (vmid) => `${taskType === undefined ? 'creation' : 'restore'} of ${guestLabel({type, vmid, name})}`,
-    send: (vmid) => pve.repository(NewGuestRepository).create(type, node, vmid, name, withNotes(vmid)),
-    task: (vmid) => ({node, vmid, type: taskType ?? (type === 'qemu' ? 'qmcreate' : 'vzcreate')}),
-    isOurs: (vmid) =>
-      pve
-        .repository(GuestRepository)
-        .config({type, vmid, node})
-        .map(
-          (config) =>
-            config[type === 'qemu' ? 'name' : 'hostname'] === name &&
-            (parameters['smbios1'] === undefined || config['smbios1'] === parameters['smbios1']),
-        ),
-  }
-}
-
-/** The task of `POST /nodes/{node}/{type}/{vmid}/clone`. It runs on the node of the source. */
-export function cloneTask(pve: Pve, request: CloneRequest & NewGuestOptions, target: string): CreationTask {
-  const guests = pve.repository(GuestRepository)
-  const {name, options, source, sourceNotes} = request
-  const {node, type} = source
-  return {
-    ...request,
-    node: target,
-    describe: (vmid) => `clone of ${guestLabel(source)} to VMID ${vmid}`,
-    send: (newid) => {
-      const description = stampNotes(
-        pve,
-        request,
-        options.description ?? sourceNotes,
-        newid,
-        source.template ? source.name : undefined,
-      )
-      return guests.clone(source, {newid, ...options, description})
-    },
-    task: (vmid) => ({
-      node,
-      vmid: source.vmid,
-      type: type === 'qemu' ? 'qmclone' : 'vzclone',
-      // The log of a container clone may not name the new VMID. But a container has only one clone task at a time,
-      // and the new container exists as soon as the task starts.
-      isOurs: (log) =>
-        log.some((line) => new RegExp(`\\b${vmid}\\b`).test(line)) ||
-        (type === 'lxc' &&
-          guests.config({type, node, vmid}).match(
-            ({hostname}) => hostname === name,
-            () => false,
-          )),
-    }),
-    ...(type === 'lxc' && {clonedContainer: source}),
-  }
-}
-
-/** Returns the name of a container's template file without its version, because the catalog drops old versions. */
-function templateOf({ostemplate}: GuestOptions): string | undefined {
-  return /:vztmpl\/([^_/]+)_\d[^_/]*_[^_/]+\.tar\.\w+$/.exec(String(ostemplate))?.[1]
-}
-
-/** Adds the creation time, the template and the marker of an unfinished guest to its notes. */
-function stampNotes(
-  pve: Pve,
-  {handover, unfinished}: NewGuestOptions,
-  notes: unknown,
-  vmid: number,
-  from: string | undefined,
-): string {
-  return withOrigin(notes, vmid, {createdMs: pve.serverClock.now(), from, unfinished, ...handover})
+  /** Contains only the UPID if the command did not wait. Absent like `RunningCreation.upid`. */
+  readonly task?: TaskReport
 }
 
 /**
@@ -204,53 +78,48 @@ export class NewGuestService extends Service {
     if (options.detach !== true) return this.wait(started.value, options)
 
     const {upid, vmid} = started.value
-    return ok({vmid, task: {upid, outcome: 'ok', exitStatus: '', durationSeconds: 0}})
+    return ok({vmid, ...(upid !== undefined && {task: {upid, outcome: 'ok', exitStatus: '', durationSeconds: 0}})})
   }
 
-  /** Sends the request until the server accepts a VMID. A failure has the last VMID in its `details`. */
-  async start(
-    creation: CreationTask,
-    options: ApplyOptions,
-    races: Races = {count: 0, lost: new Set()},
-  ): Promise<Result<RunningCreation, Failure>> {
-    const known = creation.vmid ?? (races.count === 0 ? creation.firstVmid : undefined)
-    const picked = known === undefined ? await this.pickVmid(creation, races) : ok(known)
-    if (picked.isErr()) return err(picked.error)
+  /**
+   * Sends the request until the server accepts a VMID. With `options.detach`, that VMID is proved ours. A failure has
+   * the last VMID in its `details`.
+   */
+  async start(creation: CreationTask, options: ApplyOptions): Promise<Result<RunningCreation, Failure>> {
+    const races: Races = {count: 0, lost: new Set()}
+    const vmid = creation.vmid ?? creation.firstVmid
+    const started = await (vmid === undefined
+      ? this.sendWithFreeVmid(creation, races, options)
+      : this.send({creation, vmid, races}, options))
 
-    const vmid = picked.value
-    const sinceMs = this.clock.now()
-    const sent = await creation.send(vmid)
-
-    // The response may be lost. A VMID can be taken only once, so repeating the request is harmless.
-    let isAnswered = sent.isOk()
-    const repeat = () => creation.send(vmid).andTee(() => (isAnswered = true))
-    const found = sent.isOk()
-      ? sent
-      : await recoverTask(this.pve, creation.task(vmid), repeat, {failed: sent.error, sinceMs}, options)
-    if (found.isErr()) {
-      return this.retry({creation, vmid, races}, withGuestDetails(found.error, creation, vmid), options)
-    }
-
-    if (options.detach === true) await new PoolGuard(this.pve, creation.writes, options).leaveUnwatched()
-    return ok({creation, vmid, upid: found.value, isAnswered, races})
+    if (started.isOk() && options.detach) await new PoolGuard(this.pve, creation.writes, options).leaveUnwatched()
+    return started
   }
 
   /** Waits for the task. After a conflict, the result is that of another task, with another VMID. */
   async wait(running: RunningCreation, options: ApplyOptions): Promise<Result<SubmittedGuest, Failure>> {
-    const ended = await this.taskResult(running, options)
-    if (ended.isOk()) return ok({vmid: running.vmid, task: ended.value})
+    const {upid, vmid} = running
+    if (upid === undefined) return ok({vmid})
 
-    const again = await this.retry(running, ended.error, options)
+    const ended = await this.taskResult(running, upid, options)
+    if (ended.isOk()) return ok({vmid, task: ended.value})
+
+    const again = await this.recover(running, ended.error, options)
     return again.isErr() ? err(again.error) : this.wait(again.value, options)
   }
 
-  private async pickVmid({isUnsafeVmid, node, vmidsOn}: CreationTask, {lost}: Races): Promise<Result<number, Failure>> {
+  private async sendWithFreeVmid(
+    creation: CreationTask,
+    races: Races,
+    options: ApplyOptions,
+  ): Promise<Result<RunningCreation, Failure>> {
+    const {isUnsafeVmid, node, ownVmid, vmidsOn} = creation
     const unsafe = new Set<number>()
     for (;;) {
-      const picked = await this.vmids.pick(lost, vmidsOn?.(node))
-      if (picked.isErr()) return picked
+      const picked = await this.vmids.pick(races.lost, vmidsOn?.(node), ownVmid)
+      if (picked.isErr()) return err(picked.error)
 
-      const vmid = picked.value
+      const {vmid, warnings} = picked.value
       // The picker repeats itself if it knows no other VMID.
       if (unsafe.has(vmid)) {
         return fail('vmid-conflict', `the free VMID ${vmid} may own volumes of a lost guest`, {
@@ -258,41 +127,129 @@ export class NewGuestService extends Service {
         })
       }
 
-      if ((await isUnsafeVmid?.(vmid)) !== true) return picked
+      if ((await isUnsafeVmid?.(vmid)) !== true) {
+        for (const warning of warnings) options.onWarning?.(warning)
+        return this.send({creation, vmid, races}, options)
+      }
 
       unsafe.add(vmid)
     }
   }
 
-  private async taskResult(running: RunningCreation, options: ApplyOptions): Promise<Result<TaskReport, Failure>> {
-    const {creation, isAnswered, upid, vmid} = running
+  private async send(attempt: Attempt, options: ApplyOptions): Promise<Result<RunningCreation, Failure>> {
+    const {creation, races, vmid} = attempt
+    const sinceMs = this.clock.now()
+    let sent = await creation.send(vmid)
+
+    // A VMID can be taken only once, so repeating the request is harmless.
+    let isUnproved = false
+    if (sent.isErr() && sent.error.kind === 'outcome-unknown') {
+      if (creation.mark === undefined) {
+        isUnproved = true
+        const repeat = () => creation.send(vmid).andTee(() => (isUnproved = false))
+        sent = await recoverTask(this.pve, creation.task(vmid), repeat, {failed: sent.error, sinceMs}, options)
+      } else {
+        races.unanswered ??= {sinceMs, count: 0}
+        races.unanswered.count++
+      }
+    }
+
+    if (sent.isErr()) return this.recover(attempt, withGuestDetails(sent.error, creation, vmid), options)
+
+    const running = {creation, vmid, races, upid: sent.value, isUnproved}
+    const mustProve = options.detach === true && creation.takesVmidLate
+    const taken = mustProve ? await this.waitForVmid(running, sent.value, options) : ok()
+    return taken.isOk() ? ok(running) : this.recover(attempt, taken.error, options)
+  }
+
+  /** Waits until a VM's clone task has taken its VMID, which is a matter of a second. Fails like the task. */
+  private waitForVmid(
+    running: RunningCreation,
+    upid: string,
+    options: ApplyOptions,
+  ): Promise<Result<unknown, Failure>> {
+    const tasks = this.pve.service(TaskService)
+    const poll = async (): Promise<Result<unknown, Failure> | undefined> => {
+      if (hasBegunDisks(await tasks.log(upid).unwrapOr([]))) return ok()
+
+      const {state} = await tasks.show(upid).unwrapOr({state: 'running'})
+      return state === 'running' ? undefined : this.taskResult(running, upid, options)
+    }
+
+    return until(poll, pollingOptions(options, this.clock, pollDelay, running.creation.describe(running.vmid), upid))
+  }
+
+  private async taskResult(
+    {creation, isUnproved, vmid}: RunningCreation,
+    upid: string,
+    options: ApplyOptions,
+  ): Promise<Result<TaskReport, Failure>> {
     const what = creation.describe(vmid)
     options.onStep?.({text: what})
     const ended = await new PoolGuard(this.pve, creation.writes, options).waitOk(upid, what, vmid)
     if (ended.isErr()) return err(withGuestDetails(ended.error, creation, vmid))
-    if (isAnswered || creation.isOurs === undefined) return ended
-    return (await creation.isOurs(vmid)).andThen((ours) =>
-      ours ? ended : fail('vmid-conflict', `another client has taken VMID ${vmid}`),
-    )
+    if (isUnproved !== true || creation.isOurs === undefined) return ended
+    return (await creation.isOurs(vmid)).andThen((ours) => (ours ? ended : err(takenByOther(creation, vmid))))
+  }
+
+  /** Finds out what a failed request or task means, and then adopts our guest, tries again or gives up. */
+  private async recover(
+    attempt: Attempt,
+    failed: Failure,
+    options: ApplyOptions,
+  ): Promise<Result<RunningCreation, Failure>> {
+    const {creation, races, vmid} = attempt
+    const {mark, node} = creation
+    const {unanswered} = races
+    // After a lost reply, the rival that makes a request or task fail may be our own earlier request.
+    const mayHaveRival = failed.upid === undefined || isVmidTaken(failed) || isLockTimeout(failed)
+    if (mark === undefined || unanswered === undefined || !mayHaveRival) {
+      return this.retry(attempt, await this.withHiddenConflict(attempt, failed), options)
+    }
+
+    const request = {...mark, vmid, node, task: creation.task(vmid), sinceMs: unanswered.sinceMs}
+    const holder = await this.pve.service(LostReplies).holderOf(request, creation.describe(vmid), options)
+    if (holder.isErr()) return err(withGuestDetails(holder.error, creation, vmid))
+
+    if (holder.value.is === 'nobody') {
+      const maySendAgain = failed.kind === 'outcome-unknown' && unanswered.count < MAX_SENDS
+      return maySendAgain ? this.send(attempt, options) : this.retry(attempt, failed, options)
+    }
+
+    races.unanswered = undefined
+    if (holder.value.is === 'ours') return ok({creation, vmid, races, upid: holder.value.upid})
+    return this.retry(attempt, takenByOther(creation, vmid), options)
+  }
+
+  /** A login that may only create guests in a pool gets a bare 403 for a VMID that is taken. */
+  private async withHiddenConflict({creation, vmid}: Attempt, failed: Failure): Promise<Failure> {
+    if (failed.kind !== 'permission' || failed.upid !== undefined || hasReason(failed, ['privilege-missing'])) {
+      return failed
+    }
+
+    return (await this.cluster.isFree(vmid).unwrapOr(true)) ? failed : takenByOther(creation, vmid)
   }
 
   /** Starts the task again if another attempt can succeed, and otherwise returns the failure. */
   private async retry(
-    {creation, races, vmid}: Pick<RunningCreation, 'creation' | 'races' | 'vmid'>,
+    attempt: Attempt,
     failed: Failure,
     options: ApplyOptions,
   ): Promise<Result<RunningCreation, Failure>> {
+    const {creation, races, vmid} = attempt
+    let isContested = false
     if (creation.clonedContainer !== undefined && isDiskLock(failed)) {
       options.onStep?.({text: `waiting for another clone or disk change of ${guestLabel(creation.clonedContainer)}`})
       await this.clock.sleep(BUSY_POLL_MS * (0.5 + this.clock.random()), options.signal)
     } else if (isSourceLocked(creation, vmid, failed)) {
-      // The VMID is not contested, so the next attempt uses it again.
       races.lockTimeouts = (races.lockTimeouts ?? 0) + 1
       if (races.lockTimeouts >= MAX_RACES) return err(failed)
     } else if (races.count < MAX_RACES && creation.vmid === undefined && isVmidRetired(failed)) {
+      isContested = true
       races.count++
       await this.vmids.skipRetired(vmid, creation.vmidsOn?.(creation.node))
     } else if (races.count < MAX_RACES && canRetry(creation, failed)) {
+      isContested = creation.vmid === undefined
       races.lost.add(vmid)
       if (isNotStarted(failed) && failed.hint !== undefined) options.onWarning?.(failed.hint)
 
@@ -302,8 +259,17 @@ export class NewGuestService extends Service {
     }
 
     const late = checkDeadline(options, this.clock, creation.describe(vmid))
-    return late === undefined ? this.start(creation, options, races) : err(late)
+    if (late !== undefined) return err(late)
+    if (!isContested) return this.send(attempt, options)
+
+    races.unanswered = undefined
+    return this.sendWithFreeVmid(creation, races, options)
   }
+}
+
+function takenByOther(creation: CreationTask, vmid: number): Failure {
+  const hint = creation.vmid === undefined ? {} : {hint: 'Choose another one, or omit --vmid'}
+  return withGuestDetails(failure('vmid-conflict', `another guest has VMID ${vmid}`, hint), creation, vmid)
 }
 
 function withGuestDetails(failed: Failure, {leavesRemains, name, node, writes}: CreationTask, vmid: number): Failure {

@@ -40,6 +40,7 @@ import {SnapshotService} from '../snapshot/snapshots.js'
 import {leftoverDisks} from './disks.js'
 import {SEVERAL_REQUESTS, type Facts} from './facts.js'
 import {guestFileSystems} from './file-systems.js'
+import {orphanedBackups} from './orphaned-backups.js'
 import {poolHealth, storageHealth} from './pools.js'
 import {evaluateResults} from './results.js'
 
@@ -104,7 +105,8 @@ export const CHECKS = {
           ),
     ),
 
-  backups: (facts, selected) => fromAudit('backups', facts, selected),
+  backups: (facts, selected) =>
+    ResultAsync.combine([fromAudit('backups', facts, selected), orphanedBackups(facts)]).map((found) => found.flat()),
 
   jobs: (facts, selected) => fromAudit('jobs', facts, selected),
 

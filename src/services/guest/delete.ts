@@ -9,8 +9,10 @@ import {
   type DeletionChecks,
   type DeletedVolume,
 } from '../../domain/device/deletion.js'
-import {fail, failure, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
+import {fail, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
 import {guestLabel, guestNoun, commandTopic, type Guest} from '../../domain/guest.js'
+import {configuredName} from '../../domain/guest/identity.js'
+import {isBeingCreated} from '../../domain/guest/nameless.js'
 import {guestCommand, type NativeLine} from '../../domain/guest/native-command.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {shellWord} from '../../domain/text/shell-words.js'
@@ -21,14 +23,15 @@ import {NodeStorageRepository} from '../../repositories/storage/node-storages.js
 import {followingMigration} from '../lookup/follow-guest.js'
 import {guestChange, type GuestChange} from '../lookup/guests.js'
 import {type Plan, makePlan, type ApplyOptions} from '../operation/plan.js'
-import {retryIfLocked, startTask} from '../operation/repeat.js'
+import {retryIfLocked} from '../operation/repeat.js'
 import {pollingOptions, type WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
 import {TaskService} from '../task/tasks.js'
 import {DeletionQueue} from './deletion-queue.js'
 import {PowerService} from './power.js'
 import {SeedImages} from './seed-images.js'
-import {VolumeUseService} from './volume-use.js'
+import {startDeletion} from './start-deletion.js'
+import {VolumeUseService, type ReferenceCache} from './volume-use.js'
 
 const BACKUP_POLL_MS = 1000
 
@@ -37,6 +40,8 @@ export interface DeletionOptions extends DeletionChecks {
   readonly unreferencedDisks: boolean
   /** True for the guest of a restore test. It is deleted even if other guests cannot be checked for shared disks. */
   readonly isTestGuest?: boolean
+  /** Shared by the plans of one command that only deletes. */
+  readonly references?: ReferenceCache
 }
 
 /** What is deleted together with a guest. */
@@ -111,7 +116,7 @@ export class DeleteService extends Service {
             warnings: [...deletionWarnings(facts, options), ...exclusive.value],
             commands: nativeLines(guest, options, seeds),
             apply: (waitOptions) =>
-              new ResultAsync(this.delete(guest, volumes, options, waitOptions)).andThrough(() =>
+              this.delete(guest, volumes, options, waitOptions).andThrough(() =>
                 this.seeds.delete(guest.node, seeds, waitOptions).mapErr((failed) => ({
                   ...failed,
                   message: `${guestLabel(guest)} was deleted, but ${failed.message}`,
@@ -125,36 +130,25 @@ export class DeleteService extends Service {
     })
   }
 
-  private async delete(
+  private delete(
     guest: Guest,
     volumes: readonly DeletedVolume[],
     options: DeletionOptions,
     waitOptions: ApplyOptions,
-  ): Promise<Result<GuestChange, Failure>> {
-    if (options.stopFirst) {
-      const waited = await this.waitForBackup(guest, waitOptions)
-      if (waited.isErr()) return err(waited.error)
-    }
+  ): ResultAsync<GuestChange, Failure> {
+    return this.steps(async function* () {
+      if (options.stopFirst) {
+        yield* await this.waitForBackup(guest, waitOptions)
+        // Guests are stopped outside the queue, because only their deletions compete for a storage.
+        const stopped = await this.power.power('stop', guest, {}, {...waitOptions, detach: false})
+        // A template cannot be stopped.
+        if (!guest.template) yield* stopped
+      }
 
-    return this.pve
-      .service(DeletionQueue)
-      .run(volumes, waitOptions, () => this.stopAndDestroy(guest, options, waitOptions))
-  }
-
-  private async stopAndDestroy(
-    guest: Guest,
-    options: DeletionOptions,
-    waitOptions: ApplyOptions,
-  ): Promise<Result<GuestChange, Failure>> {
-    const other = await this.otherGuest(guest)
-    if (other !== undefined) return err(other)
-    if (options.stopFirst) {
-      const stopped = await this.power.power('stop', guest, {}, {...waitOptions, detach: false})
-      // A template cannot be stopped.
-      if (stopped.isErr() && !guest.template) return err(stopped.error)
-    }
-
-    return retryIfLocked(() => this.destroy(guest, options, waitOptions), isGuestLockTimeout)
+      const destroy = () =>
+        this.sameGuestConfig(guest).andThen(() => new ResultAsync(this.destroy(guest, options, waitOptions)))
+      return this.pve.service(DeletionQueue).run(volumes, waitOptions, () => retryIfLocked(destroy, isGuestLockTimeout))
+    })
   }
 
   private async destroy(
@@ -162,7 +156,7 @@ export class DeleteService extends Service {
     options: DeletionOptions,
     waitOptions: ApplyOptions,
   ): Promise<Result<GuestChange, Failure>> {
-    const sent = await this.send(guest, options, waitOptions)
+    const sent = await startDeletion(this.pve, guest, options, waitOptions)
     if (sent.isErr()) return err(sent.error)
     if (waitOptions.detach === true) return ok({...guestChange(guest, guest.status, true), upid: sent.value})
 
@@ -174,7 +168,7 @@ export class DeleteService extends Service {
     // A refusal counts as gone, because a guest's permissions are deleted with it. Another name is a new guest.
     const after = await this.guests.config(guest)
     if (after.isErr() && isOutcomeUnknown(after.error)) return err({...after.error, upid})
-    if (after.isOk() && guest.name !== undefined && (after.value.name ?? after.value.hostname) === guest.name) {
+    if (after.isOk() && guest.name !== undefined && configuredName(after.value) === guest.name) {
       return fail('task-failed', `${what}: the task succeeded, but the guest still exists`, {upid})
     }
 
@@ -194,7 +188,7 @@ export class DeleteService extends Service {
     const what = `the backup of ${guestLabel(guest)}`
     return until<Result<void, Failure>>(
       async () => {
-        const config = await followingMigration(this.cluster, guest, (located) => this.guests.config(located))
+        const config = await this.sameGuestConfig(guest)
         if (config.isErr()) return err(config.error)
         if (config.value['lock'] !== 'backup') return ok(undefined)
 
@@ -205,15 +199,20 @@ export class DeleteService extends Service {
     )
   }
 
-  /** Fails if the VMID was reused by another guest while the command waited for confirmation. */
-  private async otherGuest(guest: Guest): Promise<Failure | undefined> {
+  /** Reads the configuration. Fails with `conflict` if another guest has taken the VMID while the command was waiting. */
+  private sameGuestConfig(guest: Guest): ResultAsync<Readonly<Record<string, unknown>>, Failure> {
     const {name, type, vmid} = guest
-    const config = await followingMigration(this.cluster, guest, (located) => this.guests.config(located))
-    const now = config.isOk() ? (config.value.name ?? config.value.hostname) : undefined
-    if (name === undefined || now === undefined || now === name) return undefined
-    return failure('conflict', `${guestNoun(type)} ${vmid} is no longer called ${name}, but ${String(now)}`, {
-      hint: prose`To delete it anyway: ${homelab`proxmox ${commandTopic(type)} delete ${vmid}`}`,
-      details: {reason: 'other-guest', vmid, node: guest.node},
+    return followingMigration(this.cluster, guest, (located) => this.guests.config(located)).andThen((config) => {
+      const now = configuredName(config)
+      // A guest that is being created has no name yet.
+      const isSame = now === undefined ? !isBeingCreated(config) || isBeingCreated(guest) : now === name
+      if (name === undefined || isSame) return ok(config)
+
+      const other = now === undefined ? '' : `, but ${now}`
+      return fail('conflict', `${guestNoun(type)} ${vmid} is no longer called ${name}${other}`, {
+        hint: prose`To delete it anyway: ${homelab`proxmox ${commandTopic(type)} delete ${vmid}`}`,
+        details: {reason: 'other-guest', vmid, node: guest.node},
+      })
     })
   }
 
@@ -222,10 +221,13 @@ export class DeleteService extends Service {
     guest: Guest,
     status: string,
     disks: readonly DeletedVolume[],
-    {isTestGuest = false}: DeletionOptions,
+    {isTestGuest = false, references}: DeletionOptions,
   ): ResultAsync<string[], Failure> {
     const check = (volumes: readonly DeletedVolume[]) =>
-      this.volumeUse.requireExclusive(guest, volumes, `delete ${guestLabel(guest)}`, {areNew: isTestGuest})
+      this.volumeUse.requireExclusive(guest, volumes, `delete ${guestLabel(guest)}`, {
+        areNew: isTestGuest,
+        cache: references,
+      })
     if (status === 'stopped') return check(disks)
     // A disk whose removal is pending appears only in the current configuration.
     return this.guests
@@ -271,23 +273,6 @@ export class DeleteService extends Service {
     const {skipped, volumes} = await this.volumeUse.ownedBy(guest)
     if (skipped !== undefined) return err(skipped)
     return ok(volumes.filter(({volume}) => !named.some((disk) => disk.volume === volume)))
-  }
-
-  private async send(guest: Guest, options: DeletionOptions, {signal}: WaitOptions): Promise<Result<string, Failure>> {
-    const {cluster, guests, pve} = this
-    const {purge, unreferencedDisks} = options
-    const task = {node: guest.node, type: guest.type === 'qemu' ? 'qmdestroy' : 'vzdestroy', vmid: guest.vmid}
-    const send = () =>
-      followingMigration(cluster, guest, (located) => guests.delete(located, {purge, unreferencedDisks}))
-    return startTask(pve, task, send, {
-      signal,
-      // Check before a retry, because the VMID may belong to another guest by then.
-      mayRepeat: () =>
-        guests.config(guest).match(
-          ({hostname, name}) => (name ?? hostname) === guest.name,
-          () => false,
-        ),
-    })
   }
 }
 

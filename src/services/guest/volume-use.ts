@@ -29,6 +29,9 @@ export interface VolumeUser extends GuestOnNode {
   readonly snapshot?: string
 }
 
+/** The volumes that guests name, by VMID. Without it, deleting many guests would read every guest for each of them. */
+export type ReferenceCache = Map<number, ResultAsync<VolumeReference[], Failure>>
+
 export interface VolumeUse {
   readonly users: readonly VolumeUser[]
   /** Guests whose configuration could not be read. */
@@ -72,6 +75,23 @@ export class VolumeUseService extends Service {
     })
   }
 
+  /** Like `references`. An earlier reading is enough if it names none of the volumes, but a refusal needs a new one. */
+  private referencesTo(
+    volumes: readonly string[],
+    guest: Guest,
+    cache?: ReferenceCache,
+  ): ResultAsync<VolumeReference[], Failure> {
+    return this.steps(async function* () {
+      const known = cache?.get(guest.vmid)
+      const earlier = known && (await known.unwrapOr(undefined))
+      if (earlier?.every((reference) => !volumes.some((volume) => refersTo(reference, volume)))) return ok(earlier)
+
+      const read = this.references(guest)
+      cache?.set(guest.vmid, read)
+      return ok(yield* read)
+    })
+  }
+
   private configured(guest: Guest): ResultAsync<VolumeReference[], Failure> {
     const configs = this.pve.repository(ConfigRepository)
     return configs.settings(guest).map((settings) => referencesIn(guest.type, settings))
@@ -81,11 +101,15 @@ export class VolumeUseService extends Service {
    * Searches the disks of guests. Snapshots count for guest disks, but not for ISO images, which hold no guest data.
    * @param volumesFor the volume IDs to search for in a guest
    */
-  async find(guests: readonly Guest[], volumesFor: (guest: Guest) => readonly string[]): Promise<VolumeUse> {
+  async find(
+    guests: readonly Guest[],
+    volumesFor: (guest: Guest) => readonly string[],
+    cache?: ReferenceCache,
+  ): Promise<VolumeUse> {
     const {cluster, limit} = this
     const read = (guest: Guest) =>
       volumesFor(guest).some((volume) => ownerOf(volume) !== undefined)
-        ? this.references(guest)
+        ? this.referencesTo(volumesFor(guest), guest, cache)
         : this.configured(guest)
     const results = await fanOut(
       guests,
@@ -135,7 +159,11 @@ export class VolumeUseService extends Service {
   }
 
   /** Searches all other guests for the volumes of a guest, and names the offline nodes that it had to leave out. */
-  findOthers(guest: Owner, volumes: readonly string[]): ResultAsync<{offline: string[]; use: VolumeUse}, Failure> {
+  findOthers(
+    guest: Owner,
+    volumes: readonly string[],
+    cache?: ReferenceCache,
+  ): ResultAsync<{offline: string[]; use: VolumeUse}, Failure> {
     return this.cluster.resources('vm').map(async ({guests, nodes, storages}) => {
       // On a local storage, the same ID names a different volume on each node.
       const sharedVolumes = volumes.filter(
@@ -147,7 +175,7 @@ export class VolumeUseService extends Service {
         .filter(({node, status}) => status === 'offline' && others.some((other) => other.node === node))
         .map(({node}) => node)
       const reachable = others.filter(({node}) => !offline.includes(node))
-      return {offline, use: await this.find(reachable, volumesFor)}
+      return {offline, use: await this.find(reachable, volumesFor, cache)}
     })
   }
 
@@ -162,12 +190,12 @@ export class VolumeUseService extends Service {
     guest: Guest,
     disks: readonly DeletedVolume[],
     action: string,
-    {areNew = false} = {},
+    {areNew = false, cache}: {readonly areNew?: boolean; readonly cache?: ReferenceCache | undefined} = {},
   ): ResultAsync<string[], Failure> {
     const stored = disks.filter(({volume}) => parseStorageId(volume) !== undefined)
     const volumes = stored.map(({volume}) => volume)
     if (volumes.length === 0) return okAsync([])
-    return this.findOthers(guest, volumes).andThen(({offline, use: {unknown, users}}) => {
+    return this.findOthers(guest, volumes, cache).andThen(({offline, use: {unknown, users}}) => {
       const attached = users.filter(({snapshot}) => snapshot === undefined)
       if (attached.length > 0) return err(inUse(action, attached))
       if (users[0] !== undefined) return err(inSnapshot(action, users[0]))

@@ -98,17 +98,6 @@ export class GuestService extends Service {
     )
   }
 
-  /** Like `find`, but `not-found` is definite unless the name may belong to a guest of an offline node, or of the other type. */
-  findForDeletion(type: GuestType | undefined, nameOrId: string): ResultAsync<Guest, Failure> {
-    return this.cluster.current({type, names: [nameOrId]}).andThen(({guests}) => {
-      const isUnlisted = findGuestsByName(guests, nameOrId).length === 0
-      return resolveGuest(guests, type, nameOrId).mapErr((failed) => ({
-        ...failed,
-        isDefinite: failed.isDefinite ?? isUnlisted,
-      }))
-    })
-  }
-
   /** The guests that a command applies to, without duplicates. Selected guests are sorted by VMID. */
   select(type: GuestType | undefined, targets: Targets): ResultAsync<Guest[], Failure> {
     if (targets.names.length === 0 && targets.selectors.length === 0 && !targets.all) {

@@ -145,7 +145,9 @@ export class Inventory extends ClusterRepository {
       guests.set(guest.vmid, withReported(guest, known.get(guest.vmid)))
     }
 
-    return {...resources, guests: [...guests.values()]}
+    const failed = lists.filter((list) => !has(answered, list)).map(({node}) => node)
+    const unanswered = [...(resources.unanswered ?? []), ...failed]
+    return {...resources, guests: [...guests.values()], ...(unanswered.length > 0 && {unanswered})}
   }
 }
 

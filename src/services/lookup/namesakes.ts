@@ -1,5 +1,8 @@
-import {ok, type Result} from 'neverthrow'
+import {err, ok, type Result} from 'neverthrow'
+import {isOutcomeUnknown, type Failure} from '../../domain/failure.js'
+import {readOrigin} from '../../domain/guest-config/origin.js'
 import {byVmid, type Guest} from '../../domain/guest.js'
+import {configuredName} from '../../domain/guest/identity.js'
 import {pollDelay} from '../../domain/task/task.js'
 import {awakeTime} from '../../domain/time/clock.js'
 import {until} from '../../domain/time/until.js'
@@ -7,6 +10,14 @@ import {Service} from '../service.js'
 
 /** How long to wait for another client to rename its guest, if both clients have used the same name. */
 const RENAME_WAIT_MS = 10_000
+/** The same if its guest is marked as unfinished, so that the client is probably still at work. */
+const UNFINISHED_WAIT_MS = 120_000
+
+interface Namesake {
+  readonly guest: Guest
+  /** How long its client may still take to give up the name, in ms. */
+  readonly patienceMs: number
+}
 
 /**
  * Detects guests that several clients give the same name at the same time. Names cannot be reserved, so each client
@@ -22,31 +33,61 @@ export class NameConflicts extends Service {
     signal?: AbortSignal,
     conflicts: (other: Guest) => boolean = () => true,
   ): Promise<Guest | undefined> {
-    let other: Guest | undefined
-    const poll = async (): Promise<Result<Guest | undefined, never> | undefined> => {
-      other = await this.other(guest, conflicts)
+    const {clock} = this
+    const startMs = awakeTime(clock)
+    let winner: Guest | undefined
+
+    const poll = async (): Promise<{readonly winner: Guest | undefined} | undefined> => {
+      const others = await this.others(guest, conflicts)
+      const waitedMs = awakeTime(clock) - startMs
+      if (others.isErr()) return isOutcomeUnknown(others.error) && waitedMs < RENAME_WAIT_MS ? undefined : {winner}
+
       // If both clients detect the conflict, the guest with the lower VMID keeps the name.
-      return other === undefined || other.vmid < guest.vmid ? ok(other) : undefined
+      const staying = others.value.find((other) => other.guest.vmid < guest.vmid || waitedMs >= other.patienceMs)
+      winner = (staying ?? others.value[0])?.guest
+      return winner === undefined || staying !== undefined ? {winner} : undefined
     }
 
-    const {clock} = this
-    const deadline = awakeTime(clock) + RENAME_WAIT_MS
-    const settled = await until(poll, {clock, deadline, late: () => ok(other), pauseMs: pollDelay, signal})
-    return settled.unwrapOr(other)
+    return (await until(poll, {clock, late: () => ({winner}), pauseMs: pollDelay, signal})).winner
   }
 
-  private async other(
-    {name, vmid}: Pick<Guest, 'name' | 'vmid'>,
-    conflicts: (other: Guest) => boolean,
-  ): Promise<Guest | undefined> {
-    const current = await this.cluster.current({})
-    const guests = current.map((resources) => resources.guests.filter(conflicts)).unwrapOr([])
-    const [other] = guests.filter((candidate) => candidate.name === name && candidate.vmid !== vmid).sort(byVmid)
-    if (other === undefined) return undefined
+  /** How long it may take until all but one of these guests have given up their common name, in ms. */
+  async patienceFor(guests: readonly Guest[]): Promise<number> {
+    const namesakes = await Promise.all(guests.map((guest) => this.confirm(guest, 0)))
+    return Math.max(...namesakes.map((read) => (read.isOk() ? (read.value?.patienceMs ?? RENAME_WAIT_MS) : 0)))
+  }
 
-    // If a node did not respond, the list may contain old names of its guests.
-    const config = (await this.guests.config(other)).unwrapOr<Record<string, unknown>>({})
-    return (config['name'] ?? config['hostname']) === name ? other : undefined
+  /** The other guests with the name, by VMID. */
+  private others({name, vmid}: Pick<Guest, 'name' | 'vmid'>, conflicts: (other: Guest) => boolean) {
+    return this.steps(async function* () {
+      const {guests} = yield* this.cluster.current({})
+      const listed = guests.filter((other) => other.name === name && other.vmid !== vmid && conflicts(other))
+
+      const namesakes: Namesake[] = []
+      for (const other of listed.sort(byVmid)) {
+        const namesake = yield* await this.confirm(other, RENAME_WAIT_MS)
+        if (namesake !== undefined) namesakes.push(namesake)
+      }
+
+      return ok(namesakes)
+    })
+  }
+
+  /**
+   * Reads the name again, because the list may have old names of a node that did not respond.
+   * @param unmarkedMs the patience with a guest that homelab has not created
+   */
+  private async confirm(guest: Guest, unmarkedMs: number): Promise<Result<Namesake | undefined, Failure>> {
+    const config = await this.guests.config(guest)
+    if (config.isErr()) return isOutcomeUnknown(config.error) ? err(config.error) : ok(undefined)
+    if (configuredName(config.value) !== guest.name) return ok(undefined)
+
+    const origin = readOrigin(config.value['description'], guest.vmid)
+    if (origin === undefined) return ok({guest, patienceMs: unmarkedMs})
+
+    // A guest is started only after its client has checked the name.
+    const isAtWork = origin.unfinished !== undefined && guest.status !== 'running'
+    return ok({guest, patienceMs: isAtWork ? UNFINISHED_WAIT_MS : RENAME_WAIT_MS})
   }
 }
 

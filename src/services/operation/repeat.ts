@@ -84,18 +84,15 @@ export async function recoverTask<T = string>(
  */
 export async function findLostTask(
   pve: Pve,
-  {isOurs, known, node, type, vmid}: ExpectedTask,
+  expected: ExpectedTask,
   sinceMs: number,
   signal?: AbortSignal,
 ): Promise<string | undefined> {
+  const {isOurs, known} = expected
   const tasks = pve.repository(TaskRepository)
   for (let attempt = 0; attempt < LOST_TASK_POLLS; attempt++) {
     await pve.clock.sleep(500 * 2 ** attempt, signal)
-    const listed = await tasks.list(node, {
-      ...defined({type, vmid}),
-      since: {agoMs: pve.clock.now() - sinceMs + MAX_CLOCK_SKEW_MS},
-    })
-    for (const task of listed.unwrapOr([])) {
+    for (const task of await tasksSince(pve, expected, sinceMs).unwrapOr([])) {
       const upid = parseUpid(task.upid)
       if (upid === undefined || known?.has(task.upid) === true) continue
       if (isOurs === undefined || (await isOurs((await tasks.log(upid)).unwrapOr([]), task))) return task.upid
@@ -103,6 +100,16 @@ export async function findLostTask(
   }
 
   return undefined
+}
+
+/** The tasks that a request sent at `sinceMs` may have started, newest first. Other clients may have started them too. */
+export function tasksSince(
+  pve: Pve,
+  {node, type, vmid}: ExpectedTask,
+  sinceMs: number,
+): ResultAsync<TaskSummary[], Failure> {
+  const since = {agoMs: pve.clock.now() - sinceMs + MAX_CLOCK_SKEW_MS}
+  return pve.repository(TaskRepository).list(node, {...defined({type, vmid}), since})
 }
 
 /** UPIDs of the guest's earlier tasks of one type, for `ExpectedTask.known`. */

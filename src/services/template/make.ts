@@ -221,7 +221,8 @@ export class TemplateMaker extends Service {
         image: imageOf(order),
         builtAt,
         placement: vm.placement,
-        task,
+        // Only a clone can lack its task.
+        task: task!,
         steps,
         ...(warnings.length > 0 && {warnings}),
       })

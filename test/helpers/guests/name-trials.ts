@@ -54,7 +54,7 @@ function unlessExisting(pve: Pve, type: GuestType, name: string, create: () => E
   return guests
     .plan(type, expected, OPTIONS)
     .andThen((found) =>
-      found === undefined ? guests.orExisting(create(), type, expected, OPTIONS) : found.apply(OPTIONS),
+      found === undefined ? guests.orExisting(create, type, expected, OPTIONS) : found.apply(OPTIONS),
     )
 }
 

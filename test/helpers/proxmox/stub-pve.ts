@@ -2,6 +2,7 @@ import {okAsync} from 'neverthrow'
 import {createSandbox, type SinonStubbedInstance} from 'sinon'
 import {imageReader} from '../../../src/cli/process/image-reader.js'
 import type {Connection} from '../../../src/proxmox/connection.js'
+import {JobRepository} from '../../../src/repositories/cluster/jobs.js'
 import {TaskRepository} from '../../../src/repositories/node/tasks.js'
 import {Pve, type Timing} from '../../../src/repositories/pve.js'
 import {Inventory} from '../../../src/services/lookup/inventory.js'
@@ -33,6 +34,7 @@ export class StubPve extends Pve {
     cluster.current.callsFake(() => cluster.resources())
     cluster.status.callsFake(() => okAsync({members: []}))
     cluster.vmidRange.callsFake(() => okAsync({lower: 100, upper: 200}))
+    this.stub(JobRepository).list.callsFake(() => okAsync([]))
     const tasks = this.stub(TaskRepository)
     tasks.status.callsFake(() => okAsync({running: false, exitStatus: 'OK', startedAt: new Date(0)}))
     tasks.log.callsFake(() => okAsync([]))

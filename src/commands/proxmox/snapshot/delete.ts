@@ -5,7 +5,7 @@ import {guestActionFlags, isSelection, selectGuests} from '../../../cli/guest/ac
 import {changeSnapshots, guestsAndSnapshot, type SnapshotOutput} from '../../../cli/snapshot/change.js'
 import {announceIfConfirmed, confirmDeletion, deletedText, deletionText} from '../../../cli/snapshot/deletion.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
-import {GuestService} from '../../../services/lookup/guests.js'
+import {AbsenceCheck} from '../../../services/lookup/absence.js'
 import {SnapshotDeleteService, type DeletedSnapshots, type SnapshotDeletion} from '../../../services/snapshot/delete.js'
 
 type SnapshotDeleteOutput = SnapshotOutput<SnapshotDeletion, DeletedSnapshots>
@@ -59,10 +59,10 @@ If the storage fails to delete a snapshot, the guest may stay locked. Unlock it 
     if (guestName !== undefined) await this.unwrap(service.checkNames(guestName, snapshots))
 
     // The snapshots of a deleted guest are gone too, so `--if-exists` accepts a missing guest.
-    const finder = await this.use(GuestService)
+    const finder = await this.use(AbsenceCheck)
     const guests =
       flags['if-exists'] && guestName !== undefined
-        ? [await this.unwrap(finder.findForDeletion(undefined, guestName))]
+        ? [await this.unwrap(finder.find(undefined, guestName, this.waitOptions(flags)))]
         : await selectGuests(this, undefined, guestNames, flags)
     if (selection) await this.unwrap(service.checkSelection(guests, snapshots))
     if (!flags.wait && snapshots.length !== 1) {

@@ -137,7 +137,9 @@ export function creationServices({described = [], reader}: PlanContext): Pve {
   // Reserve the VMIDs of guests with `absent: true` too. Otherwise their files would refer to the new guest.
   const guests = described.filter(({kind}) => kind === 'vm' || kind === 'lxc')
   const vmids = compact(guests.map(({id}) => vmidIn(id)))
-  pve.service(VmidPicker).reserve(vmids)
+  const picker = pve.service(VmidPicker)
+  picker.reserve(vmids)
+  picker.shareHistoryWith(reader.pve)
   return pve
 }
 

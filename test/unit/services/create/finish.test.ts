@@ -12,6 +12,7 @@ const no = failure('permission', 'no')
 const late = failure('timeout', 'late')
 const lost = failure('outcome-unknown', 'lost')
 const running = failure('conflict', 'already running', {details: {reason: 'already-running'}})
+const DELETION = 'UPID:a:00000001:00000001:6B017633:qmdestroy:101:root@pam:'
 const ALL: Partial<Finish> = {configure: () => ok({memory: 1024}), diskBytes: 20 * GIB, start: true}
 
 interface Course {
@@ -42,7 +43,7 @@ async function finish({config, fails = {}, finish: more = ALL, status = 'running
   guests.status.callsFake(() => okAsync(status))
   guests.start.callsFake(send('start'))
   guests.stop.callsFake(send('stop'))
-  guests.delete.callsFake(send('delete'))
+  guests.delete.callsFake(() => send('delete')().map(() => DELETION))
   devices.change.callsFake(send('change'))
   devices.resize.callsFake(send('resize'))
   const done = await pve
@@ -126,7 +127,7 @@ describe('removing the guest of a failed creation', () => {
       const guests = pve.stub(GuestRepository)
       guests.status.returns(okAsync('stopped'))
       guests.config.returns(okAsync({smbios1}))
-      guests.delete.returns(okAsync(undefined as never))
+      guests.delete.returns(okAsync(DELETION))
       const guest = {vmid: 101, name: 'web', type: 'qemu', node: 'a', smbios: 'uuid=1'} as const
       const at = done.length === 0 ? 'clone' : 'start'
       const failed = await pve.service(GuestFinishService).undo(guest, {at, done, cause: no}, {deadline: 9})

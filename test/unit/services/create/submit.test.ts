@@ -4,7 +4,8 @@ import sinon from 'sinon'
 import {failure, type Failure} from '../../../../src/domain/failure.js'
 import {NewGuestRepository, GuestRepository} from '../../../../src/repositories/guest/guests.js'
 import {TaskRepository} from '../../../../src/repositories/node/tasks.js'
-import {createTask, NewGuestService, type NewGuestRequest} from '../../../../src/services/create/submit.js'
+import {createTask, type NewGuestRequest} from '../../../../src/services/create/creation-task.js'
+import {NewGuestService} from '../../../../src/services/create/submit.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {plain} from '../../../helpers/cli/plain.js'
 import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
@@ -76,7 +77,7 @@ describe('creating guests without a source', () => {
       {
         name: 'web',
         smbios1: 'uuid=ours',
-        description: '<!-- homelab: 101 created 1970-01-01T00:00:00.000Z -->',
+        description: '<!-- homelab: 101 created 1970-01-01T00:00:00.000500000000000Z -->',
       },
     ])
   })
@@ -122,63 +123,6 @@ describe('creating guests without a source', () => {
     expect(expectErr(await hasty.create(request(), 100)).kind).to.equal('timeout')
   })
 
-  it('adopts its task when the answer was lost, once it knows that the guest is its own', async () => {
-    const {answers, create, creations, guests, running} = setUp()
-    answers(errAsync(lost))
-    running(upidOf(7))
-    const made = expectOk(await create())
-    expect(made.task.upid).to.equal(upidOf(7))
-    expect(creations.create.callCount).to.equal(1)
-    sinon.assert.calledOnce(guests.config)
-  })
-
-  it("leaves a rival's guest alone, although it took our VMID and our name", async () => {
-    const {answers, create, guests, running, tasks, vmids} = setUp()
-    answers(errAsync(lost), okAsync(upidOf(8)))
-    running(upidOf(7))
-    guests.config.callsFake(() => okAsync({name: 'web', smbios1: 'uuid=theirs'}))
-    const made = expectOk(await create())
-    expect(made.vmid).not.to.equal(101)
-    expect(made.task.upid).to.equal(upidOf(8))
-    expect(vmids()).to.have.length(2)
-    expect(tasks.list.callCount).to.equal(1)
-  })
-
-  it('sends the same request once more when it was lost on the way', async () => {
-    const {answers, create, vmids} = setUp()
-    answers(errAsync(lost), okAsync(upidOf(1)))
-    expect(expectOk(await create()).vmid).to.equal(101)
-    expect(vmids()).to.deep.equal([101, 101])
-  })
-
-  it('checks again if the second request reports that the VMID is taken', async () => {
-    const {answers, create, tasks} = setUp()
-    answers(errAsync(lost), errAsync(taken))
-    for (const call of [0, 1, 2]) tasks.list.onCall(call).returns(okAsync([]))
-
-    tasks.list.onCall(3).returns(
-      okAsync([
-        {
-          upid: upidOf(9),
-          node: 'a',
-          type: 'qmcreate',
-          user: 'root@pam',
-          state: 'ok',
-          startedAt: '1970-01-01T00:00:00Z',
-        },
-      ]),
-    )
-    expect(expectOk(await create()).task.upid).to.equal(upidOf(9))
-  })
-
-  it('reports an unknown outcome if the response is lost twice and no task is found', async () => {
-    const {answers, create} = setUp()
-    answers(errAsync(lost), errAsync(lost))
-    const failed = expectErr(await create(request({vmid: 150})))
-    expect(failed).to.deep.include({kind: 'outcome-unknown', details: {vmid: 150, name: 'web', node: 'a'}})
-    expect(plain(failed.hint)).to.contain('task list --node a')
-  })
-
   it('a failed creation task names its guest', async () => {
     const {answers, create, tasks} = setUp()
     answers(okAsync(upidOf(1)))
@@ -206,7 +150,68 @@ describe('creating guests without a source', () => {
     const {answers, create, tasks} = setUp()
     answers(okAsync(upidOf(1)))
     const begun = await create(request(), 1000, true)
-    expect(expectOk(begun).task.upid).to.equal(upidOf(1))
+    expect(expectOk(begun).task?.upid).to.equal(upidOf(1))
     sinon.assert.notCalled(tasks.status)
+  })
+})
+
+describe('a restore as a new guest, which has no mark', () => {
+  const RESTORE = request({taskType: 'qmrestore'})
+
+  it('adopts its task when the answer was lost, once it knows that the guest is its own', async () => {
+    const {answers, create, creations, guests, running} = setUp()
+    answers(errAsync(lost))
+    running(upidOf(7))
+    const made = expectOk(await create(RESTORE))
+    expect(made.task?.upid).to.equal(upidOf(7))
+    expect(creations.create.callCount).to.equal(1)
+    sinon.assert.calledOnce(guests.config)
+  })
+
+  it("leaves a rival's guest alone, although it took our VMID and our name", async () => {
+    const {answers, create, guests, running, tasks, vmids} = setUp()
+    answers(errAsync(lost), okAsync(upidOf(8)))
+    running(upidOf(7))
+    guests.config.callsFake(() => okAsync({name: 'web', smbios1: 'uuid=theirs'}))
+    const made = expectOk(await create(RESTORE))
+    expect(made.vmid).not.to.equal(101)
+    expect(made.task?.upid).to.equal(upidOf(8))
+    expect(vmids()).to.have.length(2)
+    expect(tasks.list.callCount).to.equal(1)
+  })
+
+  it('sends the same request once more when it was lost on the way', async () => {
+    const {answers, create, vmids} = setUp()
+    answers(errAsync(lost), okAsync(upidOf(1)))
+    expect(expectOk(await create(RESTORE)).vmid).to.equal(101)
+    expect(vmids()).to.deep.equal([101, 101])
+  })
+
+  it('checks again if the second request reports that the VMID is taken', async () => {
+    const {answers, create, tasks} = setUp()
+    answers(errAsync(lost), errAsync(taken))
+    for (const call of [0, 1, 2]) tasks.list.onCall(call).returns(okAsync([]))
+
+    tasks.list.onCall(3).returns(
+      okAsync([
+        {
+          upid: upidOf(9),
+          node: 'a',
+          type: 'qmcreate',
+          user: 'root@pam',
+          state: 'ok',
+          startedAt: '1970-01-01T00:00:00Z',
+        },
+      ]),
+    )
+    expect(expectOk(await create(RESTORE)).task?.upid).to.equal(upidOf(9))
+  })
+
+  it('reports an unknown outcome if the response is lost twice and no task is found', async () => {
+    const {answers, create} = setUp()
+    answers(errAsync(lost), errAsync(lost))
+    const failed = expectErr(await create({...RESTORE, vmid: 150}))
+    expect(failed).to.deep.include({kind: 'outcome-unknown', details: {vmid: 150, name: 'web', node: 'a'}})
+    expect(plain(failed.hint)).to.contain('task list --node a')
   })
 })

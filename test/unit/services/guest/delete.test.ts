@@ -36,7 +36,9 @@ describe('deleting a guest', () => {
     const did: string[] = []
     const [guests, storages] = [pve.stub(GuestRepository), pve.stub(NodeStorageRepository)]
     pve.stub(Inventory).resources.callsFake(() => okAsync({nodes: [], storages: [], guests: [guest]}))
-    guests.config.callsFake(() => okAsync({name: did.length === 0 ? 'db' : then, scsi0: 'x:base-101-disk-0,size=1G'}))
+    guests.config.callsFake(() =>
+      okAsync({name: did.includes('delete') ? then : 'db', scsi0: 'x:base-101-disk-0,size=1G'}),
+    )
     guests.status.callsFake(() => okAsync('stopped'))
     guests.delete.callsFake(() => {
       did.push('delete')

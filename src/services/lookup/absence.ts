@@ -1,0 +1,79 @@
+import {err, ok, type ResultAsync} from 'neverthrow'
+import type {ClusterResources} from '../../domain/cluster/resources.js'
+import {compact} from '../../domain/compact.js'
+import {defined} from '../../domain/defined.js'
+import type {Failure} from '../../domain/failure.js'
+import {findGuestsByName, vmidIn, type Guest, type GuestType} from '../../domain/guest.js'
+import {isBeingCreated} from '../../domain/guest/nameless.js'
+import {JobRepository} from '../../repositories/cluster/jobs.js'
+import type {WaitOptions} from '../operation/wait-options.js'
+import {Service} from '../service.js'
+import {RunningCreations} from './creations.js'
+import {resolveGuest} from './guests.js'
+
+/**
+ * A VMID that is reused within five minutes is listed under its former name, until its node reports again or has been
+ * silent for five minutes (docs/proxmox/stale-views.md).
+ */
+const STALE_NAME_MS = 10 * 60_000
+
+/** Finds guests for `--if-exists`, which may only say "nothing to do" if the guest is known to be absent. */
+export class AbsenceCheck extends Service {
+  /**
+   * Finds one guest by name or VMID, after the running creations that may be making it. `not-found` is definite unless
+   * the name may belong to a guest of a node that does not answer, or of the other type.
+   */
+  find(type: GuestType | undefined, nameOrId: string, options: WaitOptions): ResultAsync<Guest, Failure> {
+    return this.steps(async function* () {
+      const listed = resolveGuest((yield* this.cluster.current({type, names: [nameOrId]})).guests, type, nameOrId)
+      if (listed.isOk() ? !isBeingCreated(listed.value) : listed.error.kind !== 'not-found') return listed
+
+      const isWanted = (guest: Guest) => findGuestsByName([guest], nameOrId).length > 0
+      const resources = yield* await this.pve.service(RunningCreations).guestsAfter(type, isWanted, options)
+      const isCertain = vmidIn(nameOrId) !== undefined || resources.guests.some(isWanted)
+      const guests = isCertain ? resources.guests : yield* this.#withTrueNames(resources, type)
+
+      const found = resolveGuest(guests, type, nameOrId)
+      if (found.isOk()) return found
+      return err({...found.error, isDefinite: found.error.isDefinite ?? !guests.some(isWanted)})
+    })
+  }
+
+  /** Corrects the names of the guests whose nodes do not answer. Those that stay in doubt lose their names. */
+  #withTrueNames(
+    {guests, nodes, unanswered = []}: ClusterResources,
+    type: GuestType | undefined,
+  ): ResultAsync<readonly Guest[], Failure> {
+    const offline = nodes.filter(({status}) => status === 'offline').map(({node}) => node)
+    const silent = new Set([...offline, ...unanswered])
+    const isUnconfirmed = (guest: Guest) => silent.has(guest.node) && (type ?? guest.type) === guest.type
+
+    return this.steps<readonly Guest[]>(async function* () {
+      if (!guests.some(isUnconfirmed)) return ok(guests)
+
+      const stored = await this.pve.repository(JobRepository).guestNames().unwrapOr(undefined)
+      const isUnread = (guest: Guest) => isUnconfirmed(guest) && stored?.has(guest.vmid) !== true
+      const reused = guests.some(isUnread) ? yield* this.#recentlyDeleted() : new Set<number | undefined>()
+
+      const checked = guests.filter(isUnconfirmed).map((guest): Guest | undefined => {
+        if (isUnread(guest)) {
+          return defined({...guest, name: reused.has(guest.vmid) ? undefined : guest.name, status: 'unknown' as const})
+        }
+
+        // A guest whose configuration has no name is not the wanted one.
+        const name = stored?.get(guest.vmid)
+        return name === undefined ? undefined : {...guest, name}
+      })
+      return ok([...guests.filter((guest) => !isUnconfirmed(guest)), ...compact(checked)])
+    })
+  }
+
+  #recentlyDeleted(): ResultAsync<ReadonlySet<number | undefined>, Failure> {
+    const sinceMs = this.pve.serverClock.now() - STALE_NAME_MS
+    return this.taskList.recent().map((tasks) => {
+      const deletions = tasks.filter(({type}) => type === 'qmdestroy' || type === 'vzdestroy')
+      const recent = deletions.filter(({endedAt}) => endedAt === undefined || Date.parse(endedAt) >= sinceMs)
+      return new Set(recent.map(({vmid}) => vmid))
+    })
+  }
+}

@@ -2,8 +2,8 @@ import {err, ok, type ResultAsync} from 'neverthrow'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
-import type {Failure} from '../../domain/failure.js'
-import {findGuestsByName, vmidIn, type Guest, type GuestType} from '../../domain/guest.js'
+import {failure, type Failure} from '../../domain/failure.js'
+import {findGuestsByName, guestLabel, vmidIn, type Guest, type GuestType} from '../../domain/guest.js'
 import {isBeingCreated} from '../../domain/guest/nameless.js'
 import {JobRepository} from '../../repositories/cluster/jobs.js'
 import type {WaitOptions} from '../operation/wait-options.js'
@@ -21,7 +21,8 @@ const STALE_NAME_MS = 10 * 60_000
 export class AbsenceCheck extends Service {
   /**
    * Finds one guest by name or VMID, after the running creations that may be making it. `not-found` is definite unless
-   * the name may belong to a guest of a node that does not answer, or of the other type.
+   * the name may belong to a guest of a node that does not answer, or of the other type. Fails with `node-offline` if it
+   * is known to be on such a node.
    */
   find(type: GuestType | undefined, nameOrId: string, options: WaitOptions): ResultAsync<Guest, Failure> {
     return this.steps(async function* () {
@@ -34,7 +35,7 @@ export class AbsenceCheck extends Service {
       const guests = isCertain ? resources.guests : yield* this.#withTrueNames(resources, type)
 
       const found = resolveGuest(guests, type, nameOrId)
-      if (found.isOk()) return found
+      if (found.isOk()) return isCertain ? found : err(onSilentNode(found.value))
       return err({...found.error, isDefinite: found.error.isDefinite ?? !guests.some(isWanted)})
     })
   }
@@ -76,4 +77,15 @@ export class AbsenceCheck extends Service {
       return new Set(recent.map(({vmid}) => vmid))
     })
   }
+}
+
+function onSilentNode(guest: Guest): Failure {
+  return failure(
+    'node-offline',
+    `${guestLabel(guest)} exists, but its node ${guest.node} is offline or does not answer`,
+    {
+      hint: 'Try again when the node is back',
+      details: {vmid: guest.vmid, node: guest.node},
+    },
+  )
 }

@@ -147,7 +147,7 @@ describe('jobs that share a cluster', () => {
       await homelab.cluster.simulator.advance(3600)
 
       expect((await homelab.run('vm delete ci-7 --if-exists --yes')).stderr).to.contain('nothing to do')
-      await homelab.run('vm delete ci --if-exists --yes', {exitCode: 3})
+      await homelab.run('vm delete ci --if-exists --yes', {exitCode: 8})
     })
 
     describe('for a login that cannot read the names of a silent node', () => {

@@ -41,6 +41,12 @@ describe('vm create on a cluster', () => {
     expect(others.splice(0, 6)).to.have.members(
       ['pve1', 'pve2', 'pve3'].flatMap((node) => [`GET /nodes/${node}/qemu`, `GET /nodes/${node}/lxc`]),
     )
+    // These show which VMIDs still have backups or a backup job.
+    expect(others.splice(3, 5)).to.have.members([
+      ...['pve1', 'pve2', 'pve3'].map((node) => `GET /nodes/${node}/storage/local/content`),
+      'GET /nodes/pve1/storage/nas/content',
+      'GET /cluster/backup',
+    ])
     expect(others).to.deep.equal([
       'GET /nodes/pve1/qemu/9000/config',
       'GET /nodes/pve2/network',

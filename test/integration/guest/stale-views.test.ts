@@ -189,7 +189,7 @@ describe('while the list of guests is out of date', () => {
     const [{volume}] = await homelab.json('backup list old')
     homelab.cluster.simulator.sendUpdates()
     await homelab.json('vm delete old --yes')
-    expect(await homelab.json('vm create new ubuntu-22.04')).to.include({vmid})
+    await homelab.json(`vm create new ubuntu-22.04 --vmid ${vmid}`)
     expect((await homelab.json(`backup restore ${volume} --as new`, {exitCode: 6})).error.code).to.equal(
       'already-exists',
     )

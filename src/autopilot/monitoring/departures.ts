@@ -46,14 +46,17 @@ export function closeUnconfigured(autopilot: Autopilot): void {
   ledger.report(hasLeft, [], {text: 'it is no longer in the config file'})
 }
 
-/** Closes what concerns nodes and storages that were removed. One that is only unreachable has not left. */
+/** Closes what concerns nodes, storages and test guests that were removed. One that is only unreachable has not left. */
 export function closeLeftCluster({health, ledger}: Autopilot, cluster: ClusterHealthFacts): void {
   const gone = [...health.last().values()].filter((item) => hasLeftCluster(item, cluster))
   // A node's upgrade and its reboot have the name of that node's health.
   const isUpgradeOfGone = ({key, kind}: Subject): boolean =>
     (kind === 'update' || kind === 'reboot') && gone.some(({name}) => name === key)
-  const hasLeft = ({subject}: Problem): boolean =>
-    isMonitored(subject) ? hasLeftCluster(subject, cluster) : isUpgradeOfGone(subject)
+  const hasLeft = ({subject}: Problem): boolean => {
+    if (subject.kind === 'test-guest') return !cluster.guests.some(({vmid}) => String(vmid) === subject.key)
+    return isMonitored(subject) ? hasLeftCluster(subject, cluster) : isUpgradeOfGone(subject)
+  }
+
   ledger.report(hasLeft, [], {text: 'it is no longer in the cluster'})
   health.forget(gone)
 }

@@ -28,6 +28,8 @@ export type SubjectKind =
   | 'snapshots'
   // The state database.
   | 'state'
+  // A guest that a restore test could not delete, by its VMID.
+  | 'test-guest'
 
 /** What a problem is about. A subject has at most one open problem. */
 export interface Subject {
@@ -73,6 +75,10 @@ export function channelSubject(kind: 'channel' | 'recipient', channel: string): 
 /** Stored findings of the audit refer to a lock by this name. Its own alert is named after the guest. */
 export function lockSubject(vmid: number): Subject {
   return {kind: 'lock', key: String(vmid), name: `locks ${vmid}: guest-locked`}
+}
+
+export function testGuestSubject(vmid: number): Subject {
+  return {kind: 'test-guest', key: String(vmid), name: `test guest ${vmid}`}
 }
 
 /** The fields of a stored finding that say what it is about. */

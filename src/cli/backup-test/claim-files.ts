@@ -19,6 +19,8 @@ const savedClaim = z.object({
   user: z.string(),
   claimedMs: z.number(),
   upid: z.optional(z.string()),
+  original: z.optional(z.int()),
+  obstacle: z.optional(z.string()),
   process: z.string(),
 })
 
@@ -55,7 +57,7 @@ export class ClaimFiles implements Claims {
       .filter((name) => name.endsWith('.json'))
       .map((name) => readChecked(path.join(this.folder, name), savedClaim).unwrapOr(undefined))
       .filter((claim) => claim !== undefined)
-      .filter((claim) => !isAlive(claim.process))
+      .filter((claim) => claim.obstacle !== undefined || !isAlive(claim.process))
   }
 
   private fileOf({run, vmid}: Claim): string {

@@ -1,9 +1,10 @@
 import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import {EXIT_CODES, failure, failureDocument, type Failure} from '../../domain/failure.js'
-import {guestLabel, guestNameOrId, commandTopic, type GuestRef} from '../../domain/guest.js'
-import type {BackupTest, TestResult} from '../../domain/restore-test/result.js'
-import {homelab, joinProse, prose, type Prose} from '../../domain/text/advice.js'
+import {guestLabel, guestNameOrId, type GuestRef} from '../../domain/guest.js'
+import {notDeletedText, type BackupTest, type TestResult} from '../../domain/restore-test/result.js'
+import {testGuestDeletion} from '../../domain/restore-test/test-guest.js'
+import {joinProse, prose, type Prose} from '../../domain/text/advice.js'
 import {counted, oneLine} from '../../domain/text/lines.js'
 import {formatSize} from '../../domain/text/size.js'
 import {formatDuration} from '../../domain/time/duration.js'
@@ -52,7 +53,7 @@ function testText(test: BackupTest): Prose {
     removed.length > 0 && `tested without: ${removed.join(', ')}`,
     ...test.warnings,
     keptAs !== undefined &&
-      prose`kept as ${keptAs}. To delete it: ${homelab`proxmox ${commandTopic(test.type)} delete ${keptAs} --force`}`,
+      prose`kept as ${keptAs}. To delete it: ${testGuestDeletion({type: test.type, vmid: keptAs})}`,
     test.hint,
   ])
 }
@@ -76,7 +77,7 @@ type TestJson = GuestRef &
     readonly backup?: WithCreatedAt<NonNullable<Outcome['backup']>>
   }
 
-/** Returns the JSON document of tests or their previews. Only `booted`, or a test that can run, is `ok`. */
+/** Returns the JSON document of tests or their previews. Only a test without a failure, or one that can run, is `ok`. */
 export function testsDocument(outcomes: readonly Outcome[], more: {readonly dryRun?: true} = {}) {
   const results = outcomes.map((outcome): TestJson => {
     const backup = outcome.backup && withCreatedAt(outcome.backup)
@@ -86,8 +87,8 @@ export function testsDocument(outcomes: readonly Outcome[], more: {readonly dryR
       ...more,
       ...defined({...outcome, backup, screenshot: undefined}),
     }
-    if (!('result' in outcome) || outcome.result === 'booted') return fields
-    return {...fields, ok: false, ...failureDocument(failureOf(outcome))}
+    const failed = failureOf(outcome)
+    return failed === undefined ? fields : {...fields, ok: false, ...failureDocument(failed)}
   })
   const summary = {
     ok: results.filter(({ok}) => ok).length,
@@ -102,25 +103,30 @@ export function testsDocument(outcomes: readonly Outcome[], more: {readonly dryR
 export function testErrors(outcomes: readonly Outcome[]): Failure[] {
   const errors: Failure[] = []
   for (const outcome of outcomes) {
-    if (!('result' in outcome) || outcome.result === 'booted') continue
+    const failed = failureOf(outcome)
+    if (failed === undefined || !('result' in outcome)) continue
 
-    errors.push({
-      ...failureOf(outcome),
-      message: oneLine(`${guestNameOrId(outcome)}: ${outcome.result}: ${outcome.reason}`),
-    })
+    errors.push({...failed, message: oneLine(`${guestNameOrId(outcome)}: ${outcome.result}: ${failed.message}`)})
   }
 
   return errors
 }
 
-function failureOf({hint, reason, result}: Pick<BackupTest, 'hint' | 'reason' | 'result'>): Failure {
-  return failure(result === 'failed' ? 'check-failed' : 'partial', reason, defined({hint}))
+function failureOf(outcome: Outcome): Failure | undefined {
+  if (!('result' in outcome)) return undefined
+
+  const {hint, reason, result, type} = outcome
+  if (result !== 'booted') return failure(result === 'failed' ? 'check-failed' : 'partial', reason, defined({hint}))
+
+  const vmid = 'leftAs' in outcome ? outcome.leftAs : undefined
+  if (vmid === undefined) return undefined
+  return failure('partial', notDeletedText(vmid), {hint: prose`To delete it: ${testGuestDeletion({type, vmid})}`})
 }
 
-/** Returns 10 if a test failed, 9 if one was skipped or unconfirmed, and otherwise 0. */
+/** Returns 10 if a test failed, 9 if one was skipped, is unconfirmed or has left its guest, and otherwise 0. */
 export function exitCodeOfTests(outcomes: readonly Outcome[]): number {
   if (count(outcomes, 'failed') > 0) return EXIT_CODES['check-failed']
-  return count(outcomes, 'skipped') + count(outcomes, 'unconfirmed') > 0 ? EXIT_CODES.partial : 0
+  return testErrors(outcomes).length > 0 ? EXIT_CODES.partial : 0
 }
 
 function count(outcomes: readonly Outcome[], result: TestResult): number {

@@ -23,6 +23,7 @@ type DoctorCode =
   | `snapshot-${'incomplete' | 'old'}`
   | 'storage-slow'
   | 'subscription-missing'
+  | 'test-guest-left'
   | 'token-expiring'
 
 export interface Diagnosis extends Finding<DoctorCode> {

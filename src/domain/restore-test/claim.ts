@@ -19,6 +19,10 @@ export interface Claim {
   readonly claimedMs: number
   /** The restore task, once the server has answered. */
   readonly upid?: string | undefined
+  /** The VMID of the guest whose backup is tested. The claims of 0.14.0 lack it. */
+  readonly original?: number | undefined
+  /** Why the test guest could not be deleted. */
+  readonly obstacle?: string | undefined
 }
 
 /** The claims of this machine on one cluster. */
@@ -26,7 +30,7 @@ export interface Claims {
   /** Replaces an earlier claim of the same run and VMID. */
   add(claim: Claim): Result<void, Failure>
   remove(claim: Claim): void
-  /** The claims whose process has ended. */
+  /** The claims whose process has ended, or has failed to delete the guest. */
   abandoned(): Claim[]
 }
 

@@ -4,7 +4,7 @@ import type {BackupTest} from './result.js'
 /** The part of a test that the audit needs. */
 export type RecordedTest = Pick<
   BackupTest,
-  'backup' | 'failedUnits' | 'name' | 'reason' | 'result' | 'testedAt' | 'type' | 'vmid'
+  'backup' | 'failedUnits' | 'keptAs' | 'name' | 'reason' | 'result' | 'testedAt' | 'type' | 'vmid'
 >
 
 /** The tests of one cluster's guests on this machine, whichever command ran them. */

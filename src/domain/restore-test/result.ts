@@ -14,6 +14,8 @@ export type TestResult = 'booted' | 'failed' | 'skipped' | 'unconfirmed'
 /** The reason of a test that was skipped because the guest has no backup. */
 export const NO_BACKUP = 'no backup of this guest was found'
 
+export const notDeletedText = (vmid: number): string => `the test guest ${vmid} was not deleted`
+
 /** The test of one backup. VMID and name are those of the original guest. All text may come from a hostile guest. */
 export interface BackupTest extends GuestRef {
   readonly result: TestResult
@@ -46,4 +48,6 @@ export interface BackupTest extends GuestRef {
   readonly screenshot?: Uint8Array
   /** The VMID of the test guest, if it was kept. */
   readonly keptAs?: number
+  /** The VMID of the test guest, if it could not be deleted. */
+  readonly leftAs?: number
 }

@@ -1,6 +1,7 @@
 import {isDiskKey} from '../guest-config/keys.js'
-import type {Guest} from '../guest.js'
+import {commandTopic, type Guest} from '../guest.js'
 import type {VmidSpan} from '../guest/vmid.js'
+import {homelab} from '../text/advice.js'
 import {isOnline} from './isolation.js'
 
 /** The VMIDs of `backup test`. They are far from those of real guests, and from the autopilot's default range. */
@@ -27,6 +28,11 @@ export function isCreationTask({type}: {readonly type: string}): boolean {
  */
 export function testGuestName(service: string): string {
   return `${TEST_PREFIX}${service.replaceAll(/[^A-Za-z\d]+/g, '-')}`.slice(0, 63).replace(/-+$/, '')
+}
+
+/** The command with which the owner deletes a test guest. It names the VMID, because test guests can share a name. */
+export function testGuestDeletion({type, vmid}: Pick<Guest, 'type' | 'vmid'>) {
+  return homelab`proxmox ${commandTopic(type)} delete ${vmid} --force`
 }
 
 export function testGuestTags(run: string): string[] {

@@ -3,16 +3,16 @@ import type {AuditFacts} from '../../domain/audit/facts.js'
 import {parseBackupVolume} from '../../domain/backup/backup.js'
 import {excludedDisks} from '../../domain/backup/coverage.js'
 import {defined} from '../../domain/defined.js'
-import type {Failure} from '../../domain/failure.js'
-import {guestNameOrId, commandTopic, type Guest, type GuestRef} from '../../domain/guest.js'
+import {fail, type Failure} from '../../domain/failure.js'
+import {guestNameOrId, type Guest, type GuestRef} from '../../domain/guest.js'
 import type {GuestChoice} from '../../domain/guest/choose.js'
 import type {VmidSpan} from '../../domain/guest/vmid.js'
 import {ignoreFailure} from '../../domain/minor-failure.js'
 import type {Claim, Claims} from '../../domain/restore-test/claim.js'
 import {currentTest, hasBootedBefore, repairAdvice, type RecordedTest} from '../../domain/restore-test/recorded.js'
-import type {BackupTest} from '../../domain/restore-test/result.js'
+import {notDeletedText, type BackupTest} from '../../domain/restore-test/result.js'
 import {estimateRestoreMs, jobConflict, reservedVmids} from '../../domain/restore-test/rules.js'
-import {TEST_VMIDS} from '../../domain/restore-test/test-guest.js'
+import {testGuestDeletion, TEST_VMIDS, testGuestName} from '../../domain/restore-test/test-guest.js'
 import {unknownStorage} from '../../domain/storage/choose.js'
 import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
 import {JobRepository} from '../../repositories/cluster/jobs.js'
@@ -83,6 +83,12 @@ interface PlannedTest {
   readonly plan: Result<TestGuestPlan, Failure>
 }
 
+/** A test guest that could not be deleted. */
+interface Leftover extends Claim {
+  /** Its name, if the claim does not say which guest was tested. */
+  readonly name?: string
+}
+
 interface RestoreProgress {
   upid?: string
   /** Set if another client took the VMID first. */
@@ -93,6 +99,7 @@ interface RestoreProgress {
 export class BackupTestService extends Service {
   private readonly run: string
   private readonly testGuests: TestGuests
+  private readonly leftovers: Leftover[] = []
 
   constructor(
     pve: Pve,
@@ -103,14 +110,17 @@ export class BackupTestService extends Service {
     this.testGuests = new TestGuests(pve, {vmids: TEST_VMIDS, ...options}, options)
   }
 
-  /** Deletes the test guests of killed runs of this machine, and returns their VMIDs. Failures are warnings. */
-  async removeLeftovers(): Promise<number[]> {
+  /**
+   * Deletes the test guests that earlier runs of this machine have left, and returns the VMIDs. Failures are warnings,
+   * and the originals of the `remaining` guests get no test.
+   */
+  async removeLeftovers(): Promise<{deleted: number[]; remaining: number[]}> {
     const deleted: number[] = []
     for (const claim of this.options.claims.abandoned()) {
-      if (await this.cleanUp(claim).unwrapOr(false)) deleted.push(claim.vmid)
+      if ((await this.cleanUp(claim)).unwrapOr(false)) deleted.push(claim.vmid)
     }
 
-    return deleted
+    return {deleted, remaining: this.leftovers.map(({vmid}) => vmid)}
   }
 
   /** Fails for an unknown guest, backup, node or storage. Any other obstacle only skips the guest concerned. */
@@ -162,6 +172,16 @@ export class BackupTestService extends Service {
     more: Pick<TestGuestRequest, 'isSilent' | 'vmid'> = {},
   ): Promise<Result<TestGuestPlan, Failure>> {
     if (backup.isErr()) return err(backup.error)
+
+    // Otherwise each test would leave one more guest.
+    const leftover = this.leftovers.find(
+      ({name, original}) => original === guest.vmid || name === testGuestName(guestNameOrId(guest)),
+    )
+    if (leftover !== undefined) {
+      return fail('conflict', `its earlier test guest ${leftover.vmid} could not be deleted`, {
+        hint: prose`Delete that guest first: ${testGuestDeletion(leftover)}`,
+      })
+    }
 
     const {bandwidthKib, bootTimeoutMs, full, keep, pool} = this.options
     const {shared, sizeBytes, verified, volume} = backup.value
@@ -247,12 +267,14 @@ export class BackupTestService extends Service {
     }
 
     const hasEnded = !isInterrupted()
+    let isLeft = false
     if (!isKept || !hasEnded) {
       if (hasEnded && lingerMs > 0) await this.clock.sleep(lingerMs, waitOptions.signal)
 
       const cleaned = await this.cleanUp({...claim, upid: restore.upid})
+      isLeft = cleaned.isErr()
       if (cleaned.isOk()) reserved.delete(vmid)
-      else trial.warnings.push(sentences(`the test guest ${vmid} was not deleted`, cleaned.error.cleanup))
+      else trial.warnings.push(sentences(notDeletedText(vmid), cleaned.error.cleanup))
     }
 
     if (!hasEnded) return this.resultOf(subject, INTERRUPTED)
@@ -265,7 +287,7 @@ export class BackupTestService extends Service {
       leftOut: excludedDisks(type, saved.values).map(({key, volume}) => `${key} (${volume})`),
       removed: [...plan.removed, ...trial.removed],
       warnings: trial.warnings,
-      ...defined({keptAs: isKept ? vmid : undefined}),
+      ...defined({keptAs: isKept ? vmid : undefined, leftAs: isLeft ? vmid : undefined}),
     }
   }
 
@@ -290,7 +312,8 @@ export class BackupTestService extends Service {
     const {route, type} = planned.value.prepared
     const {login} = await this.pve.connection.session()
     const user = route.via === 'ssh' ? 'root@pam' : (login?.name.split('!')[0] ?? '')
-    const claim = {run: this.run, vmid, type, node, user, claimedMs: this.pve.serverClock.now()}
+    const claimedMs = this.pve.serverClock.now()
+    const claim = {run: this.run, vmid, type, node, user, claimedMs, original: subject.guest.vmid}
     return this.options.claims.add(claim).map(() => ({claim, plan: planned.value}))
   }
 
@@ -314,18 +337,28 @@ export class BackupTestService extends Service {
     return {...plan, restore}
   }
 
-  private cleanUp(claim: Claim): ResultAsync<boolean, Failure> {
-    const {type, vmid} = claim
+  private async cleanUp(claim: Claim): Promise<Result<boolean, Failure>> {
+    const {claims} = this.options
     const waitOptions = this.options.waitOptions()
-    return this.pve
-      .service(TestCleanupService)
-      .remove(claim, waitOptions)
-      .andTee(() => this.options.claims.remove(claim))
-      .orTee(({cleanup, hint, message}) => {
-        const retry = cleanup === undefined ? '; the next run will try again' : ''
-        const fix = hint ?? prose`To delete it now: ${homelab`proxmox ${commandTopic(type)} delete ${vmid} --force`}`
-        waitOptions.onWarning?.(prose`cannot delete the test guest ${vmid}${retry}: ${message}. ${fix}`)
-      })
+    const removed = await this.pve.service(TestCleanupService).remove(claim, waitOptions)
+    if (removed.isOk()) {
+      claims.remove(claim)
+      return removed
+    }
+
+    const {cleanup, hint, message} = removed.error
+    ignoreFailure(claims.add({...claim, obstacle: message}), 'the earlier claim counts once this process has ended')
+    this.leftovers.push(claim.original === undefined ? await this.withName(claim) : claim)
+
+    const retry = cleanup === undefined ? '; the next run will try again' : ''
+    const fix = hint ?? prose`To delete it now: ${testGuestDeletion(claim)}`
+    waitOptions.onWarning?.(prose`cannot delete the test guest ${claim.vmid}${retry}: ${message}. ${fix}`)
+    return removed
+  }
+
+  private async withName(claim: Claim): Promise<Leftover> {
+    const config = await this.guests.config(claim).unwrapOr(undefined)
+    return {...claim, ...defined({name: config?.[claim.type === 'qemu' ? 'name' : 'hostname']?.toString()})}
   }
 
   private resultOf(subject: GuestToTest, verdict: TrialVerdict): BackupTest {

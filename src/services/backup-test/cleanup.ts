@@ -25,7 +25,9 @@ export class TestCleanupService extends Service {
     const options = uninterruptible(waitOptions, this.clock)
     const taskService = pve.service(TaskService)
     return safeTry(async function* () {
-      const tasks = yield* taskList.list(node, {vmid})
+      // The tags can prove a guest without its tasks.
+      const listed = await taskList.list(node, {vmid})
+      const tasks = listed.unwrapOr([])
       const creation = tasks.find(isCreationTask)
       const restore = creation !== undefined && isClaimedRestore(claim, creation) ? creation : undefined
       if (restore?.state === 'running') {
@@ -42,11 +44,12 @@ export class TestCleanupService extends Service {
       }
 
       const guest: Guest = {vmid, type, node, status: 'unknown', template: false, tags: []}
-      // A login that is limited to a pool is refused the configuration of a guest that does not exist.
-      if (yield* cluster.isFree(vmid)) return ok(false)
-
       const read = await followingMigration(cluster, guest, (current) => guests.config(current))
-      if (read.isErr()) return read.error.kind === 'not-found' ? ok(false) : err(read.error)
+      if (read.isErr()) {
+        // A login that is limited to a pool is refused the configuration of a guest that does not exist.
+        const isGone = read.error.kind === 'not-found' || (await cluster.isFree(vmid).unwrapOr(false))
+        return isGone ? ok(false) : err(read.error)
+      }
 
       const config = read.value
       const tags = parseTags(String(config['tags'] ?? ''))
@@ -54,6 +57,7 @@ export class TestCleanupService extends Service {
         testRunOf(tags) === run ||
         String(config['description']).trim() === pendingTags(testGuestTags(run))['description']
       const removal = pve.service(TestGuestRemoval)
+      if (!isLabeled && listed.isErr()) return err(listed.error)
       if (!isLabeled) return restore === undefined ? ok(false) : removal.deleteRemains(guest, restore.upid, options)
 
       yield* removal.delete({...guest, tags}, options)

@@ -43,6 +43,7 @@ import {guestFileSystems} from './file-systems.js'
 import {orphanedBackups} from './orphaned-backups.js'
 import {poolHealth, storageHealth} from './pools.js'
 import {evaluateResults} from './results.js'
+import {leftoverTestGuests} from './test-guests.js'
 
 /** `selected` has the names of all checks of this run. */
 type Check = (facts: Facts, selected: readonly string[]) => ResultAsync<Diagnosis[], Failure>
@@ -106,7 +107,9 @@ export const CHECKS = {
     ),
 
   backups: (facts, selected) =>
-    ResultAsync.combine([fromAudit('backups', facts, selected), orphanedBackups(facts)]).map((found) => found.flat()),
+    ResultAsync.combine([fromAudit('backups', facts, selected), orphanedBackups(facts), leftoverTestGuests(facts)]).map(
+      (found) => found.flat(),
+    ),
 
   jobs: (facts, selected) => fromAudit('jobs', facts, selected),
 

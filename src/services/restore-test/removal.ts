@@ -1,12 +1,13 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import {volumesToDelete} from '../../domain/device/deletion.js'
-import {fail, type Failure} from '../../domain/failure.js'
+import {fail, failure, type Failure} from '../../domain/failure.js'
 import {isDiskKey} from '../../domain/guest-config/keys.js'
 import {parseTags, commandTopic, type Guest} from '../../domain/guest.js'
-import {isCreationTask} from '../../domain/restore-test/test-guest.js'
+import {testGuestDeletion, isCreationTask} from '../../domain/restore-test/test-guest.js'
 import {KILLED} from '../../domain/task/killed.js'
 import {homelab, prose, sentences} from '../../domain/text/advice.js'
 import {DeleteService} from '../guest/delete.js'
+import {PowerService} from '../guest/power.js'
 import {followingMigration} from '../lookup/follow-guest.js'
 import type {WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
@@ -21,11 +22,12 @@ export type GuestAddress = Pick<Guest, 'node' | 'type' | 'vmid'>
 export class TestGuestRemoval extends Service {
   /**
    * Deletes a guest, but only if it still has `guest.tags`. Without them, either a user wants to keep it or another
-   * guest has reused its VMID. Fails with `refused` if the guest has unused disks.
+   * guest has reused its VMID. Fails with `refused` if the guest has unused disks. Stops a guest that it cannot delete.
    */
   delete(guest: Guest, waitOptions: WaitOptions): ResultAsync<void, Failure> {
     const {cluster, guests} = this
     const destroy = () => this.destroy(guest, waitOptions)
+    const stopAfter = (failed: Failure) => this.stopAfter(failed, guest, waitOptions)
     return safeTry(async function* () {
       const read = await followingMigration(cluster, guest, (current) => guests.config(current))
       if (read.isErr()) return read.error.kind === 'not-found' ? ok(undefined) : err(read.error)
@@ -35,12 +37,11 @@ export class TestGuestRemoval extends Service {
 
       // A backup has no unused disks, but a restore adds every other disk with the VMID as one.
       const unused = volumesToDelete(guest, read.value).filter(({key}) => key?.startsWith('unused'))
-      if (unused.length === 0) return ok(yield* destroy())
+      if (unused.length === 0) return ok(yield* destroy().orElse(stopAfter))
 
       const volumes = unused.map(({volume}) => volume).join(', ')
-      return fail('refused', `that would also delete ${volumes}, which the restore did not make`, {
-        hint: prose`On the node, remove the "unused" lines from the guest's configuration file. Then run: ${homelab`proxmox ${commandTopic(guest.type)} delete ${guest.vmid} --force`}`,
-      })
+      const hint = prose`On the node, remove the "unused" lines from the guest's configuration file. Then run: ${testGuestDeletion(guest)}`
+      return stopAfter(failure('refused', `that would also delete ${volumes}, which the restore did not make`, {hint}))
     })
   }
 
@@ -78,6 +79,17 @@ export class TestGuestRemoval extends Service {
       const cleanup = prose`It is empty. Delete it with an administrator's login: ${homelab`proxmox ${commandTopic(type)} delete ${vmid}`}`
       return err({...destroyed.error, hint: cleanup, cleanup})
     })
+  }
+
+  /** Frees the memory of a test guest that has to stay, and adds its state to the failure. */
+  private stopAfter(failed: Failure, guest: Guest, waitOptions: WaitOptions): ResultAsync<void, Failure> {
+    const withState = (state: string) => err({...failed, message: `${failed.message}; ${state}`})
+    return this.pve
+      .service(PowerService)
+      .power('stop', guest, {}, waitOptions)
+      .map(() => 'the guest is stopped')
+      .orElse(({message}) => ok(`the guest may still be running (${message})`))
+      .andThen(withState)
   }
 
   private destroy(guest: Guest, waitOptions: WaitOptions): ResultAsync<void, Failure> {

@@ -1,5 +1,6 @@
 import {singleLine} from '../../../cli/output/wrap.js'
 import {EXIT_CODES, failureDocument} from '../../../domain/failure.js'
+import {notDeletedText} from '../../../domain/restore-test/result.js'
 import {joinProse, prose} from '../../../domain/text/advice.js'
 import {oneLine} from '../../../domain/text/lines.js'
 import type {TargetResult} from '../../../services/operation/fan-out.js'
@@ -13,6 +14,7 @@ export function testsReport(tested: readonly TargetResult<RestoreTestResult>[]) 
     if (test.ok) {
       const reason = testLimitation(test.value)
       const passed = {target: test.target, ok: true, ...test.value}
+      if (test.value.leftAs !== undefined) return {...passed, ok: false, reason: notDeletedText(test.value.leftAs)}
       return reason === undefined ? passed : {...passed, ok: false, result: 'unconfirmed' as const, reason}
     }
 

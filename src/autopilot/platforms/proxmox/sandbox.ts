@@ -1,11 +1,11 @@
 import {err, ok, ResultAsync, safeTry} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import type {Failure} from '../../../domain/failure.js'
-import {guestNameOrId} from '../../../domain/guest.js'
+import {guestNameOrId, type Guest} from '../../../domain/guest.js'
 import {warnOnFailure} from '../../../domain/minor-failure.js'
 import {BOOT_MS} from '../../../domain/restore-test/boot-watch.js'
-import type {Claims} from '../../../domain/restore-test/claim.js'
 import type {BackupTest} from '../../../domain/restore-test/result.js'
+import {testRunOf} from '../../../domain/restore-test/test-guest.js'
 import {BackupTestService} from '../../../services/backup-test/backup-test.js'
 import {identifyCluster} from '../../../services/backup-test/identify.js'
 import type {NodeShell} from '../../../services/node/node-shell.js'
@@ -16,13 +16,11 @@ import type {GuestTester, GuestTestRequest} from '../../core/drivers/restorer.js
 import {guestAccess, GuestPrograms} from '../../core/programs/guest-programs.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {isDeployed, TEST_POOL} from './deployed.js'
+import {LeftoverClaims} from './leftovers.js'
 import {stage, unstage} from './staging.js'
 
 /** The default of `--timeout`. A large guest takes hours to restore. */
 const RESTORE_MS = 12 * 3_600_000
-
-/** The state database records the run, and its ID on a test guest is all that the next run needs to delete it. */
-const NO_CLAIMS: Claims = {add: () => ok(), remove() {}, abandoned: () => []}
 
 /** Tests the backups of a Proxmox guest with the engine of `backup test`. */
 export function guestTester(service: ServiceSettings, autopilot: Autopilot): GuestTester {
@@ -35,7 +33,7 @@ export function guestTester(service: ServiceSettings, autopilot: Autopilot): Gue
         const guests = new TestGuests(pve, settings, access)
         const found = yield* guests.list(isSelected)
         return ok(
-          found.map((guest) => ({name: guestNameOrId(guest), delete: () => new ResultAsync(guests.delete(guest))})),
+          found.map((guest) => ({name: guestNameOrId(guest), delete: () => deleteLeftover(autopilot, guests, guest)})),
         )
       }),
     test: (request) =>
@@ -53,6 +51,16 @@ export function guestTester(service: ServiceSettings, autopilot: Autopilot): Gue
         return tested.map((test) => ({...test, backup: copy}))
       }),
   }
+}
+
+function deleteLeftover(autopilot: Autopilot, guests: TestGuests, guest: Guest): ResultAsync<void, Failure> {
+  const {node, tags, type, vmid} = guest
+  const claims = new LeftoverClaims(autopilot)
+  // The tags prove this guest, so the claim needs nothing to recognize a restore task.
+  const claim = {run: testRunOf(tags) ?? '', vmid, type, node, user: '', claimedMs: 0}
+  return new ResultAsync(guests.delete(guest))
+    .andTee(() => claims.remove(claim))
+    .orElse((failed) => claims.add({...claim, obstacle: failed.message}).andThen(() => err(failed)))
 }
 
 function connect(autopilot: Autopilot) {
@@ -83,11 +91,12 @@ function testVolume(autopilot: Autopilot, volume: string, request: GuestTestRequ
       ...overrides,
       ...defined({earlierTests: autopilot.testRecord?.list()}),
       checks: [...checks, ...(overrides.checks ?? [])],
-      claims: NO_CLAIMS,
+      claims: new LeftoverClaims(autopilot),
       lingerMs: delayMs,
       run,
       waitOptions,
     })
+    await engine.removeLeftovers()
     const plan = await engine.plan({names: [volume], selectors: [], all: false})
     if (plan.isErr()) return err(notTestable(plan.error))
 

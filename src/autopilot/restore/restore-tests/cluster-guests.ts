@@ -26,8 +26,8 @@ function judge(output: string): Result<string, Failure> {
 }
 
 /** Converts the test of a Proxmox guest to the outcome of a step. */
-export function proofOf({hint, reason, result}: BackupTest): Result<TestProof, Failure> {
-  if (result === 'booted') return ok({checks: [reason]})
+export function proofOf({hint, leftAs, reason, result}: BackupTest): Result<TestProof, Failure> {
+  if (result === 'booted') return ok({checks: [reason], ...defined({leftAs})})
 
   const failed = failure('check-failed', reason, defined({hint}))
   if (result === 'failed') return err(failed)

@@ -45,6 +45,8 @@ export interface TestProof extends Partial<StreamedBytes> {
    * warnings say why.
    */
   readonly partial?: true
+  /** The VMID of a test guest on Proxmox VE that could not be deleted. */
+  readonly leftAs?: number
 }
 
 export function inPhase(phase: TestPhase, failed: Failure): Failure {

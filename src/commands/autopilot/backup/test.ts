@@ -17,6 +17,7 @@ import {ceilingOf} from '../../../cli/placement-flags.js'
 import {limitHeapGrowth} from '../../../cli/process/heap.js'
 import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
+import {EXIT_CODES} from '../../../domain/failure.js'
 import {checkSingleSelection} from '../../../domain/guest/choose.js'
 import type {Prose} from '../../../domain/text/advice.js'
 import {GuestService} from '../../../services/lookup/guests.js'
@@ -44,7 +45,7 @@ Each test has one of these results:
 - failed: the restore, the start or a check failed.
 - skipped: the test could not run.
 
-The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed.`
+The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed, or if a test guest on Proxmox VE cannot be deleted.`
 
   static override examples = [
     '<%= config.bin %> <%= command.id %> nextcloud',
@@ -97,7 +98,8 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed.`
     }
 
     return this.report(autopilot, services.length, RESTORE_TESTS, work, () => {
-      const {exitCode, text, value} = testsReport(results)
+      const {exitCode: ofTests, text, value} = testsReport(results)
+      const exitCode = ofTests || (swept.isErr() ? EXIT_CODES.partial : 0)
       return {value, text, ...defined({exitCode: this.signal.aborted ? undefined : exitCode})}
     })
   }

@@ -29,7 +29,7 @@ Each test has one of four results:
 - failed: the restore, the boot or a check failed.
 - skipped: the test could not run.
 
-The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed. Ctrl-C deletes the test guests. After a kill, the next run on this machine deletes them.`
+The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed, or if a test guest cannot be deleted. That guest is stopped, and its original gets no test until it is gone. Ctrl-C deletes the test guests. After a kill, the next run on this machine deletes them.`
 
   static override strict = false
   static override args = {
@@ -58,8 +58,8 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed. C
 
     const service = await this.service(flags)
     // Leftovers go first, because the plan needs their space and memory.
-    const leftovers = flags['dry-run'] ? [] : await service.removeLeftovers()
-    for (const vmid of leftovers) this.note(`deleted the test guest ${vmid}, which an earlier run left behind`)
+    const leftovers = flags['dry-run'] ? {deleted: [], remaining: []} : await service.removeLeftovers()
+    for (const vmid of leftovers.deleted) this.note(`deleted the test guest ${vmid}, which an earlier run left behind`)
 
     this.progress.start('find the backups')
     const plan = await this.unwrap(
@@ -81,7 +81,7 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed. C
       await confirm(this, 'Restore and boot these backups as isolated guests?', flags)
     }
 
-    return this.runTests(plan, flags.report)
+    return this.runTests(plan, flags.report, leftovers.remaining.length > 0)
   }
 
   private async service(flags: FlagValues<typeof backupTestFlags>): Promise<BackupTestService> {
@@ -121,7 +121,7 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed. C
     })
   }
 
-  private async runTests(plan: BackupTestPlan, report: string | undefined) {
+  private async runTests(plan: BackupTestPlan, report: string | undefined, hasLeftovers: boolean) {
     this.interruption.enterCritical('A test guest may be left. The next backup test on this machine deletes it.')
     this.testCount = plan.preview.length
     this.progress.start('test the backups')
@@ -134,7 +134,8 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed. C
     }
 
     const {stopped} = this.interruption
-    this.endWith(stopped === 'interrupted' || stopped === 'terminated' ? EXIT_CODES[stopped] : exitCodeOfTests(tests))
+    const exitCode = exitCodeOfTests(tests) || (hasLeftovers ? EXIT_CODES.partial : 0)
+    this.endWith(stopped === 'interrupted' || stopped === 'terminated' ? EXIT_CODES[stopped] : exitCode)
     this.repeatOnStderr(testErrors(tests))
     const document = testsDocument(tests)
     return this.present<typeof document, object>(document, {text: testsText(tests), rows: document.results})

@@ -10,6 +10,7 @@ import {BackupInventoryService} from '../../../../../src/services/backup/find.js
 import {BackupRestoreService} from '../../../../../src/services/backup/restore.js'
 import {ConfigService} from '../../../../../src/services/guest-config/config.js'
 import {DeleteService} from '../../../../../src/services/guest/delete.js'
+import {PowerService} from '../../../../../src/services/guest/power.js'
 import {Inventory} from '../../../../../src/services/lookup/inventory.js'
 import {makePlan} from '../../../../../src/services/operation/plan.js'
 import {TestGuests} from '../../../../../src/services/restore-test/test-guests.js'
@@ -49,6 +50,7 @@ describe('test guests', () => {
       )
     pve.stub(BackupInventoryService).find.callsFake((volume) => okAsync({node: 'a', volume} as never))
     pve.stub(BackupRepository).config.callsFake(() => okAsync(''))
+    pve.stub(PowerService).power.callsFake((verb, {vmid}) => (did.push(`${verb} ${vmid}`), okAsync({} as never)))
     const agent = pve.stub(AgentService)
     const settings = {storage: 'nas', vmids: {first: 900, last: 909}, acceptedKeys}
     return {agent, did, guests: new TestGuests(pve, settings, access), pve}
@@ -196,10 +198,10 @@ describe('test guests', () => {
     })
   }
 
-  it('a test guest is not deleted while a disk of somebody else is attached to it', async () => {
+  it('a test guest is only stopped while a disk of somebody else is attached to it', async () => {
     const {did, guests} = setUp([{scsi0: 'lvm:vm-900-disk-0', unused0: 'nas:900/vm-900-disk-0.qcow2'}])
     expect(expectErr(await guests.delete(guest(900))).message).to.contain('nas:900/vm-900-disk-0.qcow2')
-    expect(did).to.deep.equal([])
+    expect(did).to.deep.equal(['stop 900'])
   })
 
   it('a failed restore deletes its incomplete test guest, and no other', async () => {

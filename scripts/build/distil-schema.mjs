@@ -169,12 +169,22 @@ function merged(base, changes) {
   return {...base, ...Object.fromEntries(changed)}
 }
 
+/** Changes that the list of a version's changes lacks, because it compares only parameters. */
+const PERMISSION_CHANGES = {
+  9.3: {
+    '/nodes/{node}/apt/update': {
+      GET: {permissions: {check: ['perm', '/nodes/{node}', ['Sys.Audit', 'Sys.Modify'], 'any', 1]}},
+    },
+  },
+}
+
 function description(version) {
   const full = join(input, `schema-${version}.json.gz`)
   if (existsSync(full)) return JSON.parse(gunzipSync(readFileSync(full)).toString('utf8'))
 
   const changes = JSON.parse(readFileSync(join(input, `schema-${version}-changes.json`), 'utf8'))
-  return merged(description(VERSIONS[VERSIONS.indexOf(version) - 1]), changes)
+  const previous = description(VERSIONS[VERSIONS.indexOf(version) - 1])
+  return merged(merged(previous, changes), PERMISSION_CHANGES[version] ?? {})
 }
 
 for (const version of VERSIONS) {

@@ -32,6 +32,15 @@ const LOCK_HINT = 'Another operation holds the lock. Try again in a moment'
  * wins, so specific rules come before general ones: a lock that failed for lack of quorum is a quorum error.
  */
 const RULES: readonly Rule[] = [
+  // The message goes on with the cause, which other rules would take for a refusal that has changed nothing.
+  {
+    pattern: /storage '(?<storage>[^']+)' was added, but its activation failed/,
+    kind: 'partial',
+    reason: 'storage-added-inactive',
+    hint: ({storage = 'NAME'}) =>
+      prose`The storage exists now, but the node cannot use it. Fix the cause, or remove it: ${homelab`proxmox storage remove ${storage}`}`,
+  },
+
   // No quorum: reads still work, writes fail in one of three ways.
   {
     pattern: /cluster not ready - no quorum\?|error: no quorum!/,
@@ -111,7 +120,7 @@ const RULES: readonly Rule[] = [
       prose`A ${lock} operation is running or was interrupted. To list tasks: ${homelab`proxmox task list`}; to remove a stale lock: ${homelab`proxmox ${holder === 'CT' ? 'lxc' : 'vm'} unlock ${vmid}`}`,
   },
   {
-    pattern: /can't lock file '.*' - got timeout|can't (?:aquire|acquire) lock|got lock timeout/,
+    pattern: /can't lock file '.*' - got timeout|can't (?:aquire|acquire) lock/,
     kind: 'locked',
     reason: 'lock-timeout',
     hint: LOCK_HINT,
@@ -121,6 +130,13 @@ const RULES: readonly Rule[] = [
     kind: 'locked',
     reason: 'lock-timeout',
     hint: LOCK_HINT,
+  },
+  // Unlike after a `lock-timeout`, the work has run for a minute, so it must not be repeated.
+  {
+    pattern: /'(?<lock>[^']+)'-locked command timed out|got lock timeout - aborting command/,
+    kind: 'task-failed',
+    reason: 'locked-work-timeout',
+    hint: 'Proxmox VE aborts work that holds a cluster lock for 60 seconds, usually because a shared storage is slow. Check what it left behind before you try again',
   },
 
   // Concurrent changes.
@@ -174,8 +190,10 @@ const RULES: readonly Rule[] = [
   },
 
   // The start task of a container races with a program that exits (docs/proxmox/files.md, "OCI images").
+  // An exit code of nsenter, which has replaced lxc-attach, may be a real DHCP failure.
   {
-    pattern: /unable to get PID for CT (?<vmid>\d+)|DHCP failed - command 'lxc-attach .*' failed: exit code 1$/,
+    pattern:
+      /unable to get PID for CT (?<vmid>\d+)|DHCP failed - (?:command 'lxc-attach .*' failed: exit code 1$|failed to open (?:'\w+' namespace|pidfd of init process) of CT (?<vmid2>\d+))/,
     kind: 'task-failed',
     reason: 'program-exited',
     hint: ({vmid = 'NAME'}) => prose`The image's program exited. ${trialHint(vmid)}`,
@@ -359,7 +377,7 @@ const RULES: readonly Rule[] = [
     hint: 'Free up space, or choose another storage',
   },
   {
-    pattern: /Linked clone feature is not supported/,
+    pattern: /Linked clone feature (?:is not supported|for '[^']+' is not available)/,
     kind: 'not-supported',
     reason: 'no-linked-clones',
     hint: 'This storage does not support linked clones. Omit --linked to make a full clone',
@@ -391,13 +409,14 @@ const RULES: readonly Rule[] = [
 
   {
     pattern:
-      /storage '(?<storage>[^']+)' is not online|unable to activate storage '(?<storage2>[^']+)'|could not activate storage '(?<storage3>[^']+)': (?!storage ')/,
+      /storage '(?<storage>[^']+)' is not online|unable to activate storage '(?<storage2>[^']+)'|could not activate storage '(?<storage3>[^']+)'[:,] (?!storage ')/,
     kind: 'refused',
     reason: 'storage-not-online',
     hint: 'The node cannot reach the storage. Check that the storage server is up and the path is mounted',
   },
   {
-    pattern: /volume '(?<volume>[^']+)' does not exist/,
+    pattern:
+      /volume '(?<volume>[^']+)' does not exist|volume (?<volume2>\S+) does not exist on storage (?<storage>[\w.-]+)/,
     kind: 'not-found',
     reason: 'volume-missing',
     hint: prose`To list the contents of the storage: ${homelab`proxmox storage content`}`,
@@ -475,10 +494,17 @@ const RULES: readonly Rule[] = [
     hint: 'The guest no longer exists: remove it from the backup job',
   },
   {
-    pattern: /does not look like a \w+ vzdump backup/,
+    pattern: /does not look like a \w+ vzdump backup|Invalid archive type '/,
     kind: 'invalid-parameter',
     reason: 'wrong-backup',
     hint: 'VM backups can only be restored as VMs, and container backups as containers',
+  },
+  {
+    pattern:
+      /legacy tar format backups are no longer supported|tar backups are not supported anymore|backups of format '[^']+' are not supported for VMs/,
+    kind: 'invalid-parameter',
+    reason: 'wrong-backup',
+    hint: 'This release restores VMs only from VMA archives and Proxmox Backup Server. Restore the backup of a container as a container, and an old tar backup of a VM on an older release',
   },
   {
     pattern: /error before or during data restore/,
@@ -506,7 +532,7 @@ const RULES: readonly Rule[] = [
     hint: prose`API tokens cannot do this. Add a context with a password, and select it with -c: ${homelab`auth login URL --user NAME@REALM --name password --no-create-token`}`,
   },
   {
-    pattern: /[Oo]nly root (?:can|may)\b/,
+    pattern: /[Oo]nly root(?:@pam)? (?:can|may)\b/,
     kind: 'permission',
     reason: 'root-only',
     hint: 'Log in as root@pam with a password. API tokens cannot do this, even if they belong to root@pam',
@@ -533,17 +559,23 @@ const RULES: readonly Rule[] = [
   },
   {
     pattern:
-      /parameter must be set|no options specified|missing value for required option|400 Parameter verification failed|SSH public key validation error/,
+      /no options specified|missing value for required option|400 Parameter verification failed|SSH public key validation error/,
     kind: 'invalid-parameter',
     reason: 'invalid-parameter',
   },
 
-  // Clusters with nodes that still run a release before 9.0, or did until recently.
+  // Clusters with nodes that still run an older release, or did until recently.
   {
     pattern: /ha groups have not been migrated yet/,
     kind: 'not-supported',
     reason: 'ha-groups-in-force',
     hint: prose`Proxmox VE converts HA groups to rules once every node runs 9.0 or later. See the versions: ${homelab`proxmox cluster status`}`,
+  },
+  {
+    pattern: /node '(?<node>[^']+)' runs Proxmox VE \S+, keeping the guest identity requires/,
+    kind: 'refused',
+    reason: 'node-outdated',
+    hint: ({node}) => `Upgrade ${node} first, or choose another node`,
   },
 
   // Waking nodes over the network.

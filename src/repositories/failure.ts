@@ -104,10 +104,12 @@ export function isDigestStale({message}: Failure): boolean {
   return /checksum miss?match|detected modified configuration/.test(message)
 }
 
-/** True if a restore task failed in its checks of permissions or of the uid, which come before it changes anything. */
+/** True if a restore task failed in its checks of permissions, the uid or the format, which come before it changes anything. */
 export function wasRestoreRefused({details, message}: Failure): boolean {
+  if (details?.reason === 'wrong-backup') return true
+
   // The message may quote a line of the log, which can contain file names from the backup.
-  return /only root can set|Permission check failed|backup belongs to another guest/.test(
+  return /only root(?:@pam)? can set|Permission check failed|backup belongs to another guest/.test(
     details?.exitStatus ?? message,
   )
 }

@@ -98,6 +98,7 @@ export function creationGrants(type: GuestType, settings: NewGuestSettings, rele
 /** Returns the privileges besides `VM.Config.Options` that set an API option on a guest of either type. */
 export function optionGrants(key: string): readonly string[] {
   if (key === 'startup') return ['/ Sys.Modify']
+  if (key === 'template') return ['/vms VM.Allocate']
   if (/^(?:hostname|nameserver|searchdomain)$/.test(key)) return ['/vms VM.Config.Network']
 
   const rules = [...RULES.qemu, ...RULES.lxc].filter(([names]) => names.test(key))

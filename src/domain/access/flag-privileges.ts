@@ -5,7 +5,7 @@ import {inRelease} from './command-privileges.js'
 interface FlagRule {
   /** The commands, without `proxmox`. */
   readonly commands: readonly string[]
-  /** The rule applies only with one of these flags. Aliases must be listed too. */
+  /** The rule applies only with one of these flags or settings, such as `cores=`. Aliases must be listed too. */
   readonly with?: readonly string[]
   /** The rule does not apply with this flag. */
   readonly without?: string
@@ -24,6 +24,12 @@ const RETENTION = [
   '--keep-yearly',
 ]
 const GUEST_OPTIONS = ['CDROM', 'Cloudinit', 'CPU', 'Disk', 'HWType', 'Memory', 'Network', 'Options']
+
+const SET_VM = ['vm config set', 'vm set']
+const CLOUD_INIT_SETTINGS = [
+  ...'cicustom cipassword citype ciupgrade ciuser nameserver searchdomain sshkeys'.split(' '),
+  ...Array.from({length: 32}, (_, index) => `ipconfig${index}`),
+].map((key) => `${key}=`)
 
 const RULES: readonly FlagRule[] = [
   {commands: ['acl remove'], with: ['--dry-run', '--if-exists'], grants: ['/access Sys.Audit']},
@@ -56,8 +62,18 @@ const RULES: readonly FlagRule[] = [
   {commands: ['pool create'], with: ['--if-not-exists'], grants: ['/pool Pool.Audit']},
   {commands: ['sdn subnet delete'], with: ['--if-exists'], grants: ['/sdn SDN.Audit']},
   {commands: ['storage usage'], with: ['--by-guest'], grants: ['/vms VM.Audit']},
+  // A template gets a user and DHCP. Since 9.3, VM.Config.Network no longer covers them.
+  {commands: ['template build'], grants: ['/vms VM.Config.Cloudinit']},
   {commands: ['user create'], with: ['--on'], grants: ['/vms Permissions.Modify', '/vms VM.Audit']},
   {commands: ['user create'], with: ['--role'], without: '--on', grants: ['/ Permissions.Modify']},
+  {commands: SET_VM, with: CLOUD_INIT_SETTINGS, grants: ['/vms VM.Config.Cloudinit']},
+  // Proxmox VE checks these two since 9.3.
+  {
+    commands: [...SET_VM, 'vm cloudinit set'],
+    with: ['--cicustom', 'cicustom='],
+    grants: ['/storage Datastore.AllocateSpace'],
+  },
+  {commands: SET_VM, with: ['template='], grants: ['/vms VM.Allocate', '/vms VM.Config.Options']},
   {commands: ['vm disk attach'], with: ['--bus'], grants: ['/vms VM.Config.Disk']},
   {
     // These flags apply to an OVA file that is uploaded or downloaded first.

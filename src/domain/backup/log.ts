@@ -33,7 +33,9 @@ export interface BackupLog {
 
 /** rsync can log an error for every file. */
 const MAX_ERROR_LINES = 5
-export const FREEZE_FAILURE = /agent configured but not running|guest-fsfreeze-freeze' failed|unable to freeze guest fs/
+/** A time sync is skipped with the same words, which says nothing about the freeze. */
+export const FREEZE_FAILURE =
+  /(?<!time sync - )agent configured but not running|guest-fsfreeze-freeze' failed|unable to freeze guest fs/
 /** Captures the path of an archive, or its name on a backup server. */
 export const ARCHIVE_LINE = /^INFO: creating (?:vzdump|Proxmox Backup Server) archive '(.+)'$/
 const COMMAND_LINE = 'INFO: starting new backup job: vzdump '

@@ -13,6 +13,8 @@ export interface MigrationCheck {
   readonly missingDevices?: Readonly<Record<string, readonly string[]>>
   /** HA resources that forbid a node, by node. */
   readonly blockingHaResources?: Readonly<Record<string, readonly string[]>>
+  /** The nodes whose release would drop the guest's identity. */
+  readonly outdatedNodes?: readonly string[]
   readonly localDisks: readonly LocalDisk[]
   /** Keys of devices passed through from the node, e.g. `usb0`. */
   readonly localResources: readonly string[]
@@ -58,6 +60,13 @@ export function migrationObstacle(
   request: MoveRequest,
 ): {readonly reason: string; readonly remedy: Prose} | undefined {
   const {target} = request
+  if (check.outdatedNodes?.includes(target)) {
+    return {
+      reason: `${target} runs an older Proxmox VE, which cannot keep the guest's identity`,
+      remedy: `Upgrade ${target} first, or choose another node`,
+    }
+  }
+
   const blocking = check.blockingHaResources?.[target] ?? []
   if (blocking.length > 0) {
     return {

@@ -27,9 +27,12 @@ export const ENVIRONMENT_FAILURES: ReadonlySet<unknown> = new Set<Failure['kind'
   'vmid-conflict',
 ])
 
-/** Matches the errors of a node that lacks memory, space, a bridge, an ISO image or a CPU feature, or refuses the VMID. */
+/**
+ * Matches the errors of a node that lacks memory, space, a bridge, an ISO image or a CPU feature, refuses the VMID, or
+ * has a storage that is slow or unavailable.
+ */
 const NODE_FAULT =
-  /cannot allocate memory|out of memory|hugepage|no space left|(?<!thin pools running )out of space|bridge '.*' does not exist|:iso\/.* does not exist|KVM virtualisation configured|vcpus allowed per VM|host doesn't support requested features|of the next-id range|guest ID \d+ was used before/i
+  /cannot allocate memory|out of memory|hugepage|no space left|(?<!thin pools running )out of space|bridge '.*' does not exist|:iso\/.* does not exist|KVM virtualisation configured|vcpus allowed per VM|host doesn't support requested features|of the next-id range|guest ID \d+ was used before|-locked command timed out|got lock timeout|(?:could not|unable to) activate storage|storage '.*' is not online/i
 
 /**
  * True if a failed restore, start or check is evidence against the backup. A refused request is not, because only

@@ -91,11 +91,12 @@ const CAUSES: Partial<Record<FailureReason, Entry>> = {
   'storage-content': {cause: 'The storage does not allow this content type.', next: STORAGES},
   'storage-full': {cause: 'The storage is full.', next: STORAGES},
   'storage-not-online': {cause: 'The node could not reach the storage.', next: STORAGES},
+  'locked-work-timeout': {cause: 'The work held a cluster lock for too long, usually because a storage is slow.'},
   'storage-feature': {cause: 'The storage of one of its disks does not support this.', next: show},
   'volume-missing': {
     cause: ({details}) => `The volume ${text(details.volume)} does not exist.`,
     next: ({details, node}) =>
-      homelab`proxmox storage content ${text(details.volume).split(':')[0] ?? ''} --node ${node}`,
+      homelab`proxmox storage content ${details.storage ?? text(details.volume).split(':')[0] ?? ''} --node ${node}`,
   },
   'newer-snapshots': {
     cause:
@@ -121,7 +122,7 @@ const CAUSES: Partial<Record<FailureReason, Entry>> = {
     cause: 'The VM boots with UEFI, but has no EFI disk: UEFI settings are lost when it stops.',
     next: show,
   },
-  'wrong-backup': {cause: 'The backup is of the other guest type.'},
+  'wrong-backup': {cause: 'The backup is of the other guest type, or in a format that this release cannot restore.'},
   'restore-incomplete': {cause: 'The restore task ended before it had written all disks.', next: show},
   'archive-unreadable': {cause: 'The archive could not be unpacked; see the messages above.'},
   'root-only': {cause: 'Only root@pam with a password may do this, not an API token.'},

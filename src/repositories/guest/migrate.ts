@@ -57,8 +57,12 @@ function checkFrom(row: Fields): MigrationCheck {
   // The server lists shared folders as local, and older releases also mapped devices (`check_local_resources`). It still
   // migrates a stopped VM that has them.
   const movable = running ? [] : textsOf(row['mapped-resources'])
+  const outdatedNodes = nodes
+    .filter(([, entry]) => (entry as Fields | null)?.['guest-identity-unsupported'] !== undefined)
+    .map(([node]) => node)
   return {
     running,
+    ...(outdatedNodes.length > 0 && {outdatedNodes}),
     missingStorages: listed('unavailable_storages'),
     missingDevices: listed('unavailable-resources'),
     blockingHaResources: listed('blocking-ha-resources'),

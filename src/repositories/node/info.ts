@@ -77,7 +77,7 @@ export class NodeInfoRepository extends Repository {
     ).map((reported) => reported.slice(1, -1))
   }
 
-  /** Available updates, as of the last refresh; `GET /nodes/{node}/apt/update` (needs Sys.Modify on the node). */
+  /** Available updates, as of the last refresh; `GET /nodes/{node}/apt/update` (needs Sys.Audit, before 9.3 Sys.Modify). */
   updates(node: string): ResultAsync<NodeUpdate[], Failure> {
     return requestRows(`list the updates of node ${node}`, () => this.at(node).apt.update.$get()).map((rows) =>
       rows.map((row) =>

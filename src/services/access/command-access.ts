@@ -21,7 +21,7 @@ import {shellWord} from '../../domain/text/shell-words.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import {GrantRepository} from '../../repositories/access/grants.js'
 import {Service} from '../service.js'
-import {ReleaseGate} from './release.js'
+import {compareReleases, ReleaseGate} from './release.js'
 
 export interface CheckedPrivilege {
   readonly privilege: string
@@ -168,6 +168,8 @@ function commandGrants(
     })
   }
 
+  // No recorded use has this setting, so each would add a privilege that it does not need.
+  if (settings.length > 0) return ok(['/vms VM.Audit', ...additional])
   return ok([...grantsFor(line.options, uses), ...additional])
 }
 
@@ -184,6 +186,8 @@ export function grantsByRule(line: ParsedCommandLine, release: string): readonly
     return [...new Set(grants)]
   }
 
+  const onlyListsUpdates = line.command === 'proxmox node updates' && !line.options.includes('--refresh')
+  if (onlyListsUpdates && compareReleases(release, '9.3') >= 0) return ['/nodes Sys.Audit']
   if (line.newGuests === undefined) return backupGrants(line, release) ?? firewallGrants(line)
 
   const type = line.command === 'proxmox vm create' ? 'qemu' : 'lxc'

@@ -1,5 +1,6 @@
 import {dictionary} from '../../domain/dictionary.js'
 import {MIB} from '../../domain/units.js'
+import {isAtLeast} from '../../schema/release.js'
 import {checkBridgeAccess, checkPoolExists} from '../guest/access.js'
 import {backupContents, type BackupContents} from '../guest/backup-contents.js'
 import {withConfigLock} from '../guest/config-lock.js'
@@ -12,7 +13,7 @@ import type {Call} from '../kernel/call.js'
 import {die, errorText, paramError, permissionError, PveError} from '../kernel/pve-error.js'
 import {volumeKey, type GuestConfig, type GuestRecord, type VolumeRecord} from '../kernel/state.js'
 import type {Task} from '../kernel/tasks.js'
-import {checkDeviceAccess, checkOptionAccess, checkSavedDevices, mayAllocate} from '../qemu/access.js'
+import {checkDeviceAccess, checkOptionAccess, checkSavedDevices, checkStartAccess, mayAllocate} from '../qemu/access.js'
 import {newUuid, renewSmbios} from '../qemu/config/identity.js'
 import {completeNet, renewMac} from '../qemu/config/network.js'
 import {isDriveKey, optionParams} from '../qemu/config/options.js'
@@ -67,6 +68,7 @@ export function restoreVm(call: Call): string {
   }
 
   const prefix = `unable to restore VM ${vmid} -`
+  const existed = world.store.of('guests').has(vmid)
   try {
     lockForCreation(call, force)
   } catch (error) {
@@ -79,6 +81,8 @@ export function restoreVm(call: Call): string {
         restore(call, task, archive, overrides, prefix),
       )
     } catch (error) {
+      if (!existed && !task.killed.aborted && releaseVmid(call)) throw error
+
       setLock(call, undefined)
       task.log(
         `error before or during data restore, some or all disks were not completely restored. VM ${vmid} state is NOT cleaned up.`,
@@ -90,11 +94,21 @@ export function restoreVm(call: Call): string {
   })
 }
 
+/** Since 9.3, a failed restore removes the VM that it created, unless that has its disks. Returns true if it has done so. */
+function releaseVmid({vmid, world}: Call): boolean {
+  const guests = world.store.of('guests')
+  if (!isAtLeast(world.release, '9.3') || drivesOf(guests.get(vmid)?.config ?? {}).length > 0) return false
+
+  guests.delete(vmid)
+  return true
+}
+
 function checkRights(call: Call, pool: string | undefined, storage: string | undefined, force: boolean): void {
   const {world, vmid} = call
   if (pool !== undefined) checkPoolExists(call, pool)
   if (storage !== undefined) call.check(`/storage/${storage}`, 'Datastore.AllocateSpace')
 
+  checkStartAccess(call, pool)
   const allowed =
     mayAllocate(call, pool) ||
     // a user who may back up a VM may also restore it
@@ -160,6 +174,10 @@ async function restore(
   checkReadable(world, archive)
   const contents = backupContents(archive)
   const path = volumePath(world, archive)
+  if (/^t(?:ar|gz)/.test(archive.format) && isAtLeast(world.release, '9.3')) {
+    die('legacy tar format backups are no longer supported')
+  }
+
   if (contents?.type !== 'qemu') die(`ERROR: file '${path}' does not look like a QemuServer vzdump backup`)
 
   checkIdentity(call, old, contents.config)

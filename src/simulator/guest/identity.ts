@@ -21,6 +21,11 @@ interface Identity {
 
 export const hasIdentities = (world: World): boolean => isAtLeast(world.release, '9.3')
 
+/** The `cluster-id` of `/cluster/status`, which a single node has too. It is the same in every run. */
+export function clusterIdentity(world: World, name: string): {readonly 'cluster-id'?: string} {
+  return hasIdentities(world) ? {'cluster-id': uidFrom(name)} : {}
+}
+
 /** Returns undefined if the guest has no uid yet. */
 export function identityIn(config: GuestConfig): Identity | undefined {
   const meta = metaOf(config)

@@ -1,3 +1,4 @@
+import {isAtLeast} from '../../schema/release.js'
 import {removeFromJobs} from '../backup/job-options.js'
 import {withConfigLock} from '../guest/config-lock.js'
 import {
@@ -118,12 +119,15 @@ export async function makeTemplate(call: Call): Promise<null> {
 
     call.startTask('vztemplate', vmid, (task) => {
       const current = loadGuest(world, 'lxc', node, vmid)
-      for (const [key, {volume}] of mountPoints(current.config)) {
-        if (!volumeHas(world, node, volume, 'template')) die(`Template feature is not available for '${key}'`)
+      const mounts = [...mountPoints(current.config)]
+      const unfit = mounts.filter(([, {volume}]) => !volumeHas(world, node, volume, 'template')).map(([key]) => key)
+      // Since 9.3, such volumes stay as they are, and allow only full clones.
+      if (unfit.length > 0 && !isAtLeast(world.release, '9.3')) {
+        die(`Template feature is not available for '${unfit[0]}'`)
       }
 
       const changes: Record<string, number | string> = {template: 1}
-      for (const [key, mountPoint] of mountPoints(current.config)) {
+      for (const [key, mountPoint] of mounts.filter(([name]) => !unfit.includes(name))) {
         const volume = findVolume(world, mountPoint.volume, node)
         if (volume) changes[key] = printMountPoint({...mountPoint, volume: makeBase(world, volume).volid})
       }

@@ -1,10 +1,12 @@
 import {dictionary} from '../../domain/dictionary.js'
+import {parsePropertyString} from '../../domain/text/property-string.js'
 import {isAtLeast} from '../../schema/release.js'
 import {checkGuestPrivileges, checkVolumeUse} from '../guest/access.js'
 import {guestOn} from '../guest/guests.js'
 import {checkWorkingStorage} from '../import/sources.js'
 import type {Call} from '../kernel/call.js'
 import {die, paramError} from '../kernel/pve-error.js'
+import {addressOf} from '../storage/access.js'
 import {parseVolumeName, splitVolid} from '../storage/volume-name.js'
 import {hasContent, storageConfig} from '../storage/volumes.js'
 import {DRIVE_KEYS, isDriveKey, optionPrivileges} from './config/options.js'
@@ -19,12 +21,18 @@ export function mayAllocate(call: Call, pool: string | undefined): boolean {
   return pool !== undefined && call.has(`/pool/${pool}`, 'VM.Allocate')
 }
 
+/** Checks that the caller may start the VM that the request creates or restores. */
+export function checkStartAccess(call: Call, pool: string | undefined): void {
+  const starts = call.flag('start') === true || call.flag('live-restore') === true
+  if (starts && isAtLeast(call.world.release, '9.3')) checkGuestPrivileges(call, call.vmid, pool, ['VM.PowerMgmt'])
+}
+
 /** Checks the caller's privileges to set or delete options. All other options fail with `only root can set 'x' config`. */
 export function checkOptionAccess(call: Call, vmid: number, pool: string | undefined, keys: readonly string[]): void {
   if (call.isRootPam) return
 
   for (const key of keys) {
-    const need = optionPrivileges(key)
+    const need = optionPrivileges(key, call.world.release)
     if (need === 'root') die(`only root can set '${key}' config`)
     if (need === 'elsewhere') continue
     if ('any' in need) checkGuestPrivileges(call, vmid, pool, need.any, true)
@@ -69,6 +77,9 @@ function checkDevices(
       if (mapping !== undefined) {
         hwType()
         call.check(`/mapping/${bus}/${mapping}`, 'Mapping.Use')
+        if (properties.has('romfile') && isAtLeast(call.world.release, '9.3')) {
+          paramError({[key]: "only root@pam can set 'romfile' option"})
+        }
       } else if (bus === 'usb' && /^spice$/i.test(head ?? '')) {
         hwType()
       } else {
@@ -128,6 +139,16 @@ export function checkDriveAccess(
 
   const stateStorage = options['vmstatestorage']
   if (stateStorage !== undefined) call.check(`/storage/${stateStorage}`, 'Datastore.AllocateSpace')
+  if (options['cicustom'] !== undefined && isAtLeast(call.world.release, '9.3')) {
+    checkSnippetAccess(call, String(options['cicustom']))
+  }
+}
+
+function checkSnippetAccess(call: Call, cicustom: string): void {
+  for (const volid of parsePropertyString(cicustom).values()) {
+    const path = `/storage/${addressOf(call, volid).storage.storage}`
+    if (!call.has(path, 'Datastore.Allocate')) call.check(path, 'Datastore.AllocateSpace')
+  }
 }
 
 function checkImportSource(call: Call, vmid: number, key: string, source: string): void {

@@ -10,7 +10,14 @@ import {volumeKey, type GuestConfig} from '../kernel/state.js'
 import type {Task} from '../kernel/tasks.js'
 import type {World} from '../kernel/world.js'
 import {freeVolume} from '../storage/volumes.js'
-import {checkDeviceAccess, checkDriveAccess, checkDriveOptions, checkOptionAccess, mayAllocate} from './access.js'
+import {
+  checkDeviceAccess,
+  checkDriveAccess,
+  checkDriveOptions,
+  checkOptionAccess,
+  checkStartAccess,
+  mayAllocate,
+} from './access.js'
 import {areSshKeys, newMeta, newUuid} from './config/identity.js'
 import {completeNet} from './config/network.js'
 import {isDriveKey, optionParams} from './config/options.js'
@@ -156,6 +163,7 @@ function checkCreateRights(call: Call, pool: string | undefined, storage: string
   if (pool !== undefined) checkPoolExists(call, pool)
   if (storage !== undefined) call.check(`/storage/${storage}`, 'Datastore.AllocateSpace')
 
+  checkStartAccess(call, pool)
   if (!mayAllocate(call, pool)) permissionError()
 }
 

@@ -1,4 +1,5 @@
 import {MIB} from '../../domain/units.js'
+import {isAtLeast} from '../../schema/release.js'
 import {withConfigLock} from '../guest/config-lock.js'
 import {checkLock, withOptions} from '../guest/guests.js'
 import {
@@ -197,12 +198,20 @@ function freeState(world: World, {node, vmid}: GuestRecord, config: GuestConfig)
   if (volume?.vmid === vmid) freeVolume(world, volumeKey(volume))
 }
 
+function changesPower({node, vmid, world}: Call, name: string, start: boolean): boolean {
+  const {run, snapshots} = loadVm(world, node, vmid)
+  const runsAfterwards = start || snapshots?.[name]?.config['vmstate'] !== undefined
+  return runsAfterwards !== (run !== undefined)
+}
+
 /** `POST …/snapshot/{snapname}/rollback`. A running VM is stopped first. If the snapshot includes the memory, the VM runs afterwards. */
 export function rollbackSnapshot(call: Call): string {
   const {world, node, vmid} = call
   const name = call.required('snapname')
   const start = call.flag('start') ?? false
-  if (start) call.check(`/vms/${vmid}`, 'VM.PowerMgmt')
+  const needsPower = isAtLeast(world.release, '9.3') ? changesPower(call, name, start) : start
+  if (needsPower) call.check(`/vms/${vmid}`, 'VM.PowerMgmt')
+
   return call.startTask('qmrollback', vmid, async (task) => {
     await withConfigLock(world, {node, vmid}, {task}, () => {
       const guest = loadVm(world, node, vmid)

@@ -89,8 +89,6 @@ export function listEntry(world: World, guest: GuestRecord, full: boolean): Entr
     if (run) for (const name of PRESSURES) entry[name] = 0
   }
 
-  const uid = identityIn(config)?.uid
-  if (uid !== undefined) entry['uid'] = uid
   if (template) entry['template'] = 1
 
   for (const key of ['lock', 'tags']) {
@@ -157,6 +155,9 @@ function blockStatistics(usage: {diskread: number; diskwrite: number}, hasZones:
 /** The reply to `status/current`: all values of the list, and those of HA and the guest agent. */
 export function currentStatus(world: World, guest: GuestRecord): Entry {
   const entry = listEntry(world, guest, true)
+  const uid = identityIn(guest.config)?.uid
+  if (uid !== undefined) entry['uid'] = uid
+
   entry['ha'] = haStatus(world, 'qemu', guest.vmid)
   if (isAgentEnabled(guest)) entry['agent'] = 1
   if (/^qxl/.test(parseProperties(String(guest.config['vga'] ?? ''), ['type']).head ?? '')) entry['spice'] = 1

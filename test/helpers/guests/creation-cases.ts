@@ -48,7 +48,7 @@ export interface CreationLab {
   stop(): Promise<void>
 }
 
-export async function startCreationLab(pveVersion: '8.4' | '9.2'): Promise<CreationLab> {
+export async function startCreationLab(pveVersion: '8.4' | '9.2' | '9.3'): Promise<CreationLab> {
   const cluster = await startCluster({pveVersion})
   const web = http.createServer((_request, response) =>
     response.setHeader('content-length', 5000).end('x'.repeat(5000)),

@@ -9,7 +9,7 @@ import {CREATIONS, KEY, startCreationLab, type CreationLab} from '../../helpers/
 
 const TOKEN = 'automation@pve!ci'
 
-for (const pveVersion of ['8.4', '9.2'] as const) {
+for (const pveVersion of ['8.4', '9.3'] as const) {
   describe(`the role for creating guests on ${pveVersion}`, () => {
     let lab: CreationLab
 
@@ -93,7 +93,9 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
     })
 
     it('covers every recorded use of vm create and lxc create', () => {
-      for (const {command, grants, options} of parseRecordedUses(RECORDED_PRIVILEGES[pveVersion])) {
+      for (const {command, grants, options} of parseRecordedUses(
+        RECORDED_PRIVILEGES[pveVersion === '8.4' ? '8.4' : '9.2'],
+      )) {
         if (!/^proxmox (?:vm|lxc) create$/.test(command)) continue
 
         const settings: (readonly [string, string])[] = options.map(

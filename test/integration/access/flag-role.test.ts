@@ -19,9 +19,11 @@ const SCRIPTS = [
   ['network create vmbr5 --node pve1 --type bridge --apply --yes', 'network set vmbr5 --node pve1 --mtu 1400'],
   ['network create vmbr0 --node pve1 --type bridge --if-not-exists', 'pool create lab --if-not-exists'],
   ['node drain pve2 --with-stopped --with-local-disks --yes'],
-  ['node services pve1 --down'],
+  ['node services pve1 --down', 'node updates pve1', 'node updates pve1 --refresh'],
   ['user create ann@pve --role PVEAuditor', 'user create ben@pve --role PVEVMUser --on db'],
   ['vm clone scratch copy --storage nas', 'vm clone ubuntu-22.04 linked --linked --node pve2'],
+  ['vm cloudinit set db --cicustom user=local:snippets/db.yml', 'vm set db ipconfig1=ip=dhcp ciuser=ann'],
+  ['vm config set scratch template=1'],
   ['vm set scratch --cores 3 --unset net0', 'lxc set dns --unset swap'],
 ]
 

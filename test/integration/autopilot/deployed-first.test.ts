@@ -59,6 +59,9 @@ describe('the first deployment', () => {
   })
 
   it('the empty VM of a failed test restore gets a command that deletes it, and is no service', async () => {
+    // Later releases remove that VM themselves.
+    await lab.stop()
+    lab = await DeployedLab.start({pveVersion: '9.2'})
     configure({guests: 'all'})
     await lab.deploy()
     await lab.inContainer('backup', 'run', 'db')

@@ -321,8 +321,12 @@ for (const pveVersion of RELEASES) {
       const {volume} = await homelab.json('backup run scratch --storage nas')
       await homelab.cluster.simulator.faults.add({kind: 'task-fail', type: 'qmrestore', text: 'no luck'})
       const result = await homelab.json(`backup restore ${volume} --as broken`, {exitCode: 7})
-      expect(result.error.details).to.include({leftBehind: true})
-      expect(result.error.hint).to.contain(`homelab proxmox vm delete ${result.error.details.vmid}`)
+      // Since 9.3, Proxmox VE removes the incomplete VM itself.
+      const leftBehind = pveVersion !== '9.3'
+      expect(result.error.details).to.include({leftBehind})
+      expect(result.error.hint).to.contain(
+        leftBehind ? `homelab proxmox vm delete ${result.error.details.vmid}` : 'Nothing was left behind',
+      )
     })
 
     it('restores from a backup server, also while the VM runs', async () => {

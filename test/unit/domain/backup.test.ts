@@ -163,6 +163,15 @@ describe('the log of a backup task', () => {
     expect([error, waiting]).to.deep.equal(['job errors', false])
     expect(readBackupLog(['INFO: trying to get global lock - waiting...']).waiting).to.equal(true)
   })
+
+  it('a silent agent leaves a backup unfrozen only if the freeze was skipped', () => {
+    const isUnfrozen = (step: string) =>
+      readBackupLog([
+        'INFO: Starting Backup of VM 101 (qemu)',
+        `INFO: skipping guest ${step} - agent configured but not running?`,
+      ]).guests.get(101)?.isUnfrozen
+    expect(['filesystem freeze', 'time sync'].map(isUnfrozen)).to.deep.equal([true, undefined])
+  })
 })
 
 describe('a saved configuration', () => {

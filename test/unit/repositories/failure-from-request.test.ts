@@ -11,6 +11,7 @@ import {
   isNotRunning,
   isVmidTaken,
   usesLocalStorage,
+  wasRestoreRefused,
 } from '../../../src/repositories/failure.js'
 import {plain} from '../../helpers/cli/plain.js'
 import {validatorVectors} from '../../helpers/proxmox/validator-vectors.js'
@@ -33,6 +34,51 @@ function refused(
 
 /** Every text with a meaning of its own: status, text, kind and what is known from it. */
 const TEXTS: readonly (readonly [number, string, FailureKind, Record<string, unknown>])[] = [
+  // Texts that Proxmox VE 9.3 has reworded or added, and those of containers and ZFS.
+  [500, 'guest ID 101 is already in use', 'vmid-conflict', {reason: 'vmid-taken', vmid: 101}],
+  [
+    500,
+    "DHCP failed - failed to open 'net' namespace of CT 102: No such file or directory",
+    'task-failed',
+    {reason: 'program-exited', vmid: 102},
+  ],
+  [500, 'DHCP failed - failed to open pidfd of init process of CT 102', 'task-failed', {reason: 'program-exited'}],
+  [500, "DHCP failed - command '/usr/bin/nsenter -n' failed: exit code 1", 'task-failed', {reason: 'program-failed'}],
+  [
+    500,
+    'volume vm-100-disk-0 does not exist on storage local-zfs',
+    'not-found',
+    {reason: 'volume-missing', volume: 'vm-100-disk-0', storage: 'local-zfs'},
+  ],
+  [
+    500,
+    "unable to destroy VM 100 - unable to record guest ID 100 as used - cfs-lock 'file-virtual-guest_used-guest-ids' error: got lock request timeout",
+    'locked',
+    {reason: 'lock-timeout'},
+  ],
+  [
+    500,
+    "node 'b' runs Proxmox VE 9.2.11, keeping the guest identity requires 9.2.33 or newer - upgrade the node first",
+    'refused',
+    {reason: 'node-outdated', node: 'b'},
+  ],
+  [500, 'legacy tar format backups are no longer supported', 'invalid-parameter', {reason: 'wrong-backup'}],
+  [500, "backups of format 'tar' are not supported for VMs", 'invalid-parameter', {reason: 'wrong-backup'}],
+  [500, "only root@pam can set 'romfile' option", 'permission', {reason: 'root-only'}],
+  [
+    500,
+    "storage 'nas' was added, but its activation failed - storage 'nas' is not online",
+    'partial',
+    {reason: 'storage-added-inactive', storage: 'nas'},
+  ],
+  [500, "'storage-nas'-locked command timed out - aborting", 'task-failed', {reason: 'locked-work-timeout'}],
+  [500, "Linked clone feature for 'lvm:vm-201-disk-0' is not available", 'not-supported', {reason: 'no-linked-clones'}],
+  [
+    500,
+    "could not activate storage 'tank', zfs error: cannot import 'tank': no such pool available",
+    'refused',
+    {reason: 'storage-not-online', storage: 'tank'},
+  ],
   // Quorum.
   [500, 'cluster not ready - no quorum?', 'no-quorum', {reason: 'no-quorum'}],
   [500, "create user failed: cfs-lock 'file-user_cfg' error: no quorum!", 'no-quorum', {}],
@@ -611,6 +657,11 @@ describe('failureFromRequest', () => {
 })
 
 describe('classifyTaskExit', () => {
+  it('a restore that refuses the format of its archive has changed nothing', () => {
+    const exitStatus = 'legacy tar format backups are no longer supported'
+    expect(wasRestoreRefused({...classifyTaskExit(exitStatus), message: exitStatus})).to.equal(true)
+  })
+
   const cases: readonly (readonly [string, FailureKind, string])[] = [
     ['VM is locked (clone)', 'locked', 'guest-locked'],
     ["can't lock file '/var/lock/qemu-server/lock-100.conf' - got timeout", 'locked', 'lock-timeout'],

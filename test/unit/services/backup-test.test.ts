@@ -52,6 +52,14 @@ describe('the steps of a backup test', () => {
     expect(lines.map((line) => isBackupFault(taskFailure(line)))).to.deep.equal([true, false, false])
   })
 
+  it('a backup is not blamed for a slow or missing storage', () => {
+    const lines = [
+      "cfs-lock 'storage-nas' error: 'storage-nas'-locked command timed out - aborting",
+      "could not activate storage 'tank', zfs error: cannot import 'tank': no such pool available",
+    ]
+    expect(lines.map((line) => isBackupFault(taskFailure(line)))).to.deep.equal([false, false])
+  })
+
   it('the cleanup deletes a guest only if its tags or its restore task match the claim', async () => {
     const claim: Claim = {run: 'r1', vmid: 900_001, type: 'qemu', node: 'a', user: 'ann@pve', claimedMs: 0}
     const task = {

@@ -19,7 +19,7 @@ export interface NodeCheck {
 
 const NODE_CHECKS = new StoredValue<readonly NodeCheck[]>('node-update-checks')
 const TIMEOUT_MS = 60_000
-const NO_PRIVILEGE = 'the login lacks Sys.Modify, which Proxmox VE requires to list the updates of a node'
+const NO_PRIVILEGE = 'the login lacks Sys.Modify, or Sys.Audit since Proxmox VE 9.3, to list the updates of a node'
 
 export function lastNodeChecks(state: AutopilotState): readonly NodeCheck[] {
   return NODE_CHECKS.get(state, '') ?? []

@@ -1,4 +1,5 @@
 import {isAtLeast} from '../../../schema/release.js'
+import {clusterIdentity} from '../../guest/identity.js'
 import {nextIdOption, vmidRefusal} from '../../guest/next-id.js'
 import type {Routes} from '../../kernel/call.js'
 import {die, paramError} from '../../kernel/pve-error.js'
@@ -17,7 +18,7 @@ export const clusterStatusRoutes: Routes = {
       level: node.level,
     }))
     const {clusterName, clusterVersion} = world.meta
-    if (clusterName === undefined) return nodes
+    if (clusterName === undefined) return nodes.map((node) => ({...node, ...clusterIdentity(world, node.name)}))
 
     const cluster = {
       type: 'cluster',
@@ -26,6 +27,7 @@ export const clusterStatusRoutes: Routes = {
       nodes: members.length,
       quorate: world.isQuorate(via) ? 1 : 0,
       version: clusterVersion ?? 1,
+      ...clusterIdentity(world, clusterName),
     }
     return [cluster, ...nodes]
   },

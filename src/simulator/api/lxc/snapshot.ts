@@ -1,3 +1,4 @@
+import {isAtLeast} from '../../../schema/release.js'
 import {withConfigLock} from '../../guest/config-lock.js'
 import {checkLock, checkWritable, isTemplate, loadGuest, setOptions} from '../../guest/guests.js'
 import {
@@ -101,6 +102,10 @@ export const lxcSnapshotRoutes: Routes = {
   [`POST ${PATH}/{snapname}/rollback`](call) {
     const {world, node, vmid} = call
     const name = call.required('snapname')
+    const isRunning = world.store.of('guests').get(vmid)?.run !== undefined
+    const changesPower = (call.flag('start') ?? false) !== isRunning
+    if (changesPower && isAtLeast(world.release, '9.3')) call.check(`/vms/${vmid}`, 'VM.PowerMgmt')
+
     return call.startTask('vzrollback', vmid, async (task) => {
       await withConfigLock(world, {type: 'lxc', node, vmid}, {task}, async () => {
         const guest = loadGuest(world, 'lxc', node, vmid)

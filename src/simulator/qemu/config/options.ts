@@ -1,4 +1,5 @@
 import {dictionary} from '../../../domain/dictionary.js'
+import {isAtLeast, type PveVersion} from '../../../schema/release.js'
 import type {PropertySchema} from '../../../schema/schema.js'
 import type {ParamValue} from '../../kernel/call.js'
 import type {World} from '../../kernel/world.js'
@@ -97,11 +98,17 @@ const CLOUDINIT_NAMES = new Set(
 /** Who may set or delete an option: callers with all or any of these privileges, or only root@pam. `elsewhere`: another function checks it. */
 export function optionPrivileges(
   key: string,
+  release: PveVersion,
 ): {readonly all: readonly string[]} | {readonly any: readonly string[]} | 'elsewhere' | 'root' {
   // the privileges for these options depend on their values
   if (isDriveKey(key) || key === 'tags' || /^(?:unused|serial|usb|hostpci|virtiofs)\d+$/.test(key)) return 'elsewhere'
   if (/^numa\d+$/.test(key)) return {all: ['VM.Config.CPU']}
   if (/^net\d+$/.test(key)) return {all: ['VM.Config.Network']}
+  if (isAtLeast(release, '9.3')) {
+    if (key === 'template') return {all: ['VM.Allocate']}
+    if (isCloudInitKey(key) && key !== 'nameserver' && key !== 'searchdomain') return {all: ['VM.Config.Cloudinit']}
+  }
+
   if (isCloudInitKey(key)) return {any: ['VM.Config.Cloudinit', 'VM.Config.Network']}
   if (key === 'vmstate') return {all: ['VM.Config.Disk', 'VM.PowerMgmt']}
 

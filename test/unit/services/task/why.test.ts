@@ -208,6 +208,12 @@ const LINES: readonly (readonly [string, string, string, string])[] = [
     'error before or during data restore, some or all disks were not completely restored. VM 100 state is NOT cleaned up.',
     'restore-incomplete',
   ],
+  [
+    'qmrestore',
+    'unable to restore VM 100 - it broke',
+    "error: 'storage-nas'-locked command timed out - aborting",
+    'locked-work-timeout',
+  ],
 ]
 
 describe('why a task ended as it did', () => {

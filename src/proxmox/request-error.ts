@@ -112,10 +112,10 @@ export const TASK_NOT_STARTED = /^(?:got no worker upid|got strange worker upid|
 
 /**
  * Matches Proxmox VE's error after waiting ten seconds for a lock. Requests lock before they change anything, except
- * for some storage requests.
+ * for some storage requests. A deletion records its VMID under a lock before it destroys anything.
  */
 export const LOCK_TIMEOUT =
-  /^(?:can't lock file '\/(?:var|run)\/lock\/(?:qemu-server|lxc)\/[^']+' - got timeout|(?:[\w ]{1,40} failed: )?cfs-lock '(?:file|domain)-[\w.-]+' error: got lock request timeout)/
+  /^(?:can't lock file '\/(?:var|run)\/lock\/(?:qemu-server|lxc)\/[^']+' - got timeout|(?:[\w ]{1,40} failed: |unable to destroy (?:VM|CT) \d+ - unable to record guest ID \d+ as used - )?cfs-lock '(?:file|domain)-[\w.-]+' error: got lock request timeout)/
 
 /** Describes a problem in one line. */
 export function describe(problem: RequestProblem): string {

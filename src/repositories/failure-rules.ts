@@ -126,7 +126,7 @@ const RULES: readonly Rule[] = [
     hint: LOCK_HINT,
   },
   {
-    pattern: /cfs-lock '(?<lock>[^']+)' error: got lock request timeout/,
+    pattern: /cfs-lock '(?<lock>[^']+)' error: got lock request timeout|Failed to obtain guest migration lock/,
     kind: 'locked',
     reason: 'lock-timeout',
     hint: LOCK_HINT,

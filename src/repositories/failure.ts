@@ -50,9 +50,14 @@ export function isLockTimeout(failed: Failure): boolean {
   return failed.details?.reason === 'lock-timeout'
 }
 
-/** True if the lock that timed out was that of a guest's configuration, which tasks take before they change anything. */
+/**
+ * True if the lock that timed out was that of a guest's configuration, or its migration lock, which replication holds.
+ * Tasks take both before they change anything.
+ */
 export function isGuestLockTimeout(failed: Failure): boolean {
-  return isLockTimeout(failed) && /can't lock file '\/(?:var|run)\/lock\/(?:qemu-server|lxc)\//.test(failed.message)
+  const lock =
+    /can't lock file '\/(?:var|run)\/lock\/(?:qemu-server\/|lxc\/|pve-manager\/pve-migrate-)|guest migration lock/
+  return isLockTimeout(failed) && lock.test(failed.message)
 }
 
 /** True if the lock that timed out was that of this VM's configuration. */

@@ -9,7 +9,7 @@ import {findSnapshotByName, type Snapshot, type SnapshotSet} from '../../domain/
 import type {TaskReport} from '../../domain/task/task.js'
 import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
 import {isTimeZone} from '../../domain/time/zone.js'
-import {isGuestLockTimeout} from '../../repositories/failure.js'
+import {isGuestLockTimeout, isLockTimeout} from '../../repositories/failure.js'
 import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
 import {NodeRepository} from '../../repositories/node/nodes.js'
 import {guestChange, type GuestChange} from '../lookup/guests.js'
@@ -293,7 +293,11 @@ function withRemedy(
     steps.push(prose`The guest is still locked (${lockName}); once no task is using it: ${unlockCommand(guest)}`)
   }
 
-  if (left !== undefined && !forced) steps.push(prose`To remove it from the configuration anyway: ${again}`)
+  // With --force, Proxmox VE would delete the snapshot in the middle of a replication.
+  if (left !== undefined && !forced && !isLockTimeout(failed)) {
+    steps.push(prose`To remove it from the configuration anyway: ${again}`)
+  }
+
   if (failed.hint !== undefined) steps.push(failed.hint)
   return {
     ...failed,

@@ -46,6 +46,9 @@ export type TaskFault =
   | {readonly kind: 'unstarted'; readonly text: string}
   | {readonly kind: 'warn'; readonly text: string}
 
+/** A task takes a guest's migration lock before it does anything, so a fault with such a text leaves no trace. */
+const MIGRATION_LOCK = /\/pve-migrate-\d+'|guest migration lock/
+
 interface Running {
   readonly abort: AbortController
   readonly done: Promise<void>
@@ -217,6 +220,7 @@ export class Tasks {
     try {
       signal.throwIfAborted()
       if (fault?.kind === 'warn') task.warn(fault.text)
+      if (fault?.kind === 'fail' && MIGRATION_LOCK.test(fault.text)) throw new PveError(500, fault.text)
 
       await body(task)
       if (fault?.kind === 'kill') running.kill()

@@ -127,6 +127,10 @@ describe('retryPause', () => {
       "cfs-lock 'file-jobs_cfg' error: got lock request timeout",
       "create storage failed: cfs-lock 'file-storage_cfg' error: got lock request timeout",
       "cfs-lock 'domain-ha' error: got lock request timeout",
+      ...['VM', 'CT'].map(
+        (noun) =>
+          `unable to destroy ${noun} 100 - unable to record guest ID 100 as used - cfs-lock 'file-virtual-guest_used-guest-ids' error: got lock request timeout`,
+      ),
     ]) {
       expect(repeats(text), text).to.equal(true)
       expect(repeats(text, {attempt: 4}), text).to.equal(true)
@@ -140,6 +144,9 @@ describe('retryPause', () => {
       "can't lock file '/var/lock/pve-manager/pve-storage-nas' - got timeout",
       "cfs-lock 'storage-nas' error: got lock request timeout",
       "cfs-lock 'file-user_cfg' error: no quorum!",
+      // These commands got their lock, and have run for a minute.
+      "cfs-lock 'file-user_cfg' error: 'file-user_cfg'-locked command timed out - aborting",
+      "unable to destroy VM 100 - unable to record guest ID 100 as used - 'file-virtual-guest_used-guest-ids'-locked command timed out - aborting",
     ]) {
       expect(repeats(text), text).to.equal(false)
     }

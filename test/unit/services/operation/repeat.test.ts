@@ -44,6 +44,7 @@ describe('retries', () => {
   it("a task tries five times for its guest's lock, and once for a lock that it takes later", async () => {
     for (const [file, attempts] of [
       ['qemu-server/lock-100.conf', 5],
+      ['pve-manager/pve-migrate-100', 5],
       ['pve-manager/pve-storage-nas', 1],
     ] as const) {
       const failed = {...locked, message: `can't lock file '/var/lock/${file}' - got timeout`}

@@ -94,6 +94,11 @@ export function migrationErrorIn(log: readonly string[]): string | undefined {
   return line?.replace(/^[\d :-]*(?:ERROR: )?(?:migration aborted \(duration [\d:]+\): )?/, '')
 }
 
+/** Returns the target node in the log of a `hamigrate` task, which nothing else records. */
+export function haTargetIn(log: readonly string[]): string | undefined {
+  return /^Requesting HA migration for \w+ \d+ to node (\S+)/m.exec(log.join('\n'))?.[1]
+}
+
 /** Returns why a container's file system did not grow with its volume. Proxmox VE does not count this as a warning. */
 export function resizeErrorIn(log: readonly string[]): string | undefined {
   const prefix = "Failed to update the container's filesystem: "

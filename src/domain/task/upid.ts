@@ -36,6 +36,12 @@ export function readUpid(text: string): Result<Upid, Failure> {
     : ok(upid)
 }
 
+/** Orders tasks by their start. Within one second, the process ID decides. */
+export function compareUpids(a: string, b: string): number {
+  const field = (upid: string, index: number) => Number.parseInt(upid.split(':')[index] ?? '', 16)
+  return field(a, 4) - field(b, 4) || field(a, 2) - field(b, 2)
+}
+
 /** Other tasks can have a numeric ID too, such as that of a Ceph OSD. */
 const GUEST_TASK = /^(?:qm|vz|ha|resize|move_volume|(?:vnc|spice|term)proxy|(?:push|pull)_file)/
 

@@ -1,6 +1,7 @@
 import {err, ok, type Result} from 'neverthrow'
 import {isOutcomeUnknown, withDetails, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
+import {isHaRequest} from '../../domain/task/hand-off.js'
 import {pollDelay} from '../../domain/task/task.js'
 import {parseUpid} from '../../domain/task/upid.js'
 import {awakeTime} from '../../domain/time/clock.js'
@@ -10,11 +11,10 @@ import {locateGuest} from '../lookup/follow-guest.js'
 import {guestChange, type GuestChange} from '../lookup/guests.js'
 import {pollingOptions, reportAnswer, type WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
+import {readHandedWork} from '../task/handed-work.js'
 import {TaskService} from '../task/tasks.js'
 import {haErrorFailure, wrongStatus} from './power-failures.js'
 
-/** Tasks that only queue a request for the HA manager, which acts 10 to 20 seconds later. */
-const QUEUED_BY_HA: ReadonlySet<string> = new Set(['hamigrate', 'hastart', 'hastop'])
 const HA_POLL_MS = 2000
 /** How long a guest may have another status after its task. */
 const GRACE_MS = 5000
@@ -29,8 +29,6 @@ interface PowerAction {
   readonly what: string
   readonly upid: string
   readonly haManaged: boolean
-  /** Only for a VM's reboot: the UPIDs of its start tasks before the request. */
-  readonly earlierStarts: ReadonlySet<string> | undefined
 }
 
 /** Reads what became of a guest after a power task. */
@@ -43,13 +41,14 @@ export class PowerOutcome extends Service {
    */
   wait(action: PowerAction, options: WaitOptions): Promise<Result<GuestChange, Failure>> {
     const {goals, upid, what} = action
-    const isVmReboot = action.earlierStarts !== undefined
-    const awaitsHa = QUEUED_BY_HA.has(parseUpid(upid)?.type ?? '') || (isVmReboot && action.haManaged)
+    const type = parseUpid(upid)?.type ?? ''
+    const isVmReboot = type === 'qmreboot'
+    const awaitsHa = isHaRequest(type) || (isVmReboot && action.haManaged)
     const giveUpAt = awakeTime(this.clock) + (isVmReboot ? REBOOT_GRACE_MS : GRACE_MS)
-    // Without HA, the failure has no UPID: `task wait` would report a success.
+    // A timeout names the task only if `task wait` continues this wait.
     const polling = awaitsHa
       ? pollingOptions(options, this.clock, HA_POLL_MS, `the HA manager's ${what}`, upid)
-      : pollingOptions(options, this.clock, pollDelay, `the ${what}`)
+      : pollingOptions(options, this.clock, pollDelay, `the ${what}`, isVmReboot ? upid : undefined)
     let {guest} = action
     let hasStarted = false
     return until<Result<GuestChange, Failure>>(async () => {
@@ -75,15 +74,10 @@ export class PowerOutcome extends Service {
   }
 
   /** Waits for the second task of a reboot (docs/proxmox/tasks.md, "Reboots"). Returns false if none is listed yet. */
-  private async waitForStart(
-    {earlierStarts, guest, upid}: PowerAction,
-    options: WaitOptions,
-  ): Promise<Result<boolean, Failure>> {
-    const rebootedAt = parseUpid(upid)?.startTime.getTime() ?? 0
-    const listed = await this.taskList.list(guest.node, {vmid: guest.vmid, type: 'qmstart'}).unwrapOr([])
-    const start = listed.find(
-      (task) => Date.parse(task.startedAt) >= rebootedAt && earlierStarts?.has(task.upid) !== true,
-    )
+  private async waitForStart({guest, upid}: PowerAction, options: WaitOptions): Promise<Result<boolean, Failure>> {
+    const start = await readHandedWork(this.pve, upid)
+      .map(({attempt}) => attempt)
+      .unwrapOr(undefined)
     if (start === undefined) return ok(false)
 
     const ended = await this.tasks.waitOk(start.upid, `start of ${guestLabel(guest)} after its shutdown`, options)

@@ -11,7 +11,7 @@ import {locateGuest, followingMigration} from '../lookup/follow-guest.js'
 import {guestChange, type GuestChange} from '../lookup/guests.js'
 import {fanOut} from '../operation/fan-out.js'
 import {makePlan, type ApplyOptions, type Plan} from '../operation/plan.js'
-import {knownTasks, retryIfLocked, startTask} from '../operation/repeat.js'
+import {retryIfLocked, startTask} from '../operation/repeat.js'
 import {Service} from '../service.js'
 import {TaskService} from '../task/tasks.js'
 import {
@@ -237,8 +237,6 @@ export class PowerService extends Service {
     const what = `${verb} of ${guestLabel(guest)}`
     const send = () => this.send(verb, guest, options)
     const task = {node: guest.node, vmid: guest.vmid, type: `${guest.type === 'qemu' ? 'qm' : 'vz'}${verb}`}
-    const isVmReboot = verb === 'reboot' && guest.type === 'qemu'
-    const earlierStarts = isVmReboot ? await knownTasks(this.pve, {...task, type: 'qmstart'}) : undefined
     const upid = await startTask(this.pve, task, send, waitOptions)
     if (upid.isErr()) return err(upid.error)
     if (waitOptions.detach === true) return ok({...guestChange(guest, guest.status, true), upid: upid.value})
@@ -251,7 +249,7 @@ export class PowerService extends Service {
 
     // A reset does not resume a paused VM.
     const goals = verb === 'reset' ? [goal, 'paused', 'prelaunch'] : [goal]
-    const action = {guest, goals, what, upid: upid.value, haManaged: options.now.haManaged, earlierStarts}
+    const action = {guest, goals, what, upid: upid.value, haManaged: options.now.haManaged}
     const reached = await this.outcome.wait(action, waitOptions)
     return reached.map((change) => ({...change, task: report.value}))
   }

@@ -20,8 +20,6 @@ import {guestNeeds} from '../../domain/placement/needs.js'
 import {copiedDisks, PLACEMENT_POLICY, PlaceIndex, snapshotMigrationBlocker} from '../../domain/placement/reach.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import {homelab, prose, sentences} from '../../domain/text/advice.js'
-import {awakeTime} from '../../domain/time/clock.js'
-import {until} from '../../domain/time/until.js'
 import {isGuestLockTimeout} from '../../repositories/failure.js'
 import {MigrateRepository} from '../../repositories/guest/migrate.js'
 import {compareReleases, ReleaseGate} from '../access/release.js'
@@ -31,17 +29,12 @@ import {guestChange, orUnknown, type GuestChange} from '../lookup/guests.js'
 import {checkNode} from '../lookup/node.js'
 import {type Plan, makePlan, type ApplyOptions} from '../operation/plan.js'
 import {retryIfLocked, startTask} from '../operation/repeat.js'
-import {pollingOptions, reportAnswer, type WaitOptions} from '../operation/wait-options.js'
 import {PlacementFactsService} from '../placement/facts.js'
 import {ReachCheck} from '../placement/reach.js'
 import {Service} from '../service.js'
 import {SnapshotDeleteService} from '../snapshot/delete.js'
 import {PoolGuard, type WrittenVolume} from '../storage/pool-guard.js'
-
-/** How long HA may take to start a requested migration (docs/proxmox/cluster.md, "High availability"). */
-const HA_GRACE_MS = 90_000
-const POLL_MS = 2000
-const HA_MOVING: ReadonlySet<string> = new Set(['migrate', 'relocate', 'request_stop'])
+import {HaArrival} from './ha-arrival.js'
 
 /** Result for one guest; `node` is its current node. */
 export interface MovedGuest extends GuestChange {
@@ -213,46 +206,11 @@ export class MigrateService extends Service {
     if (ended.isErr()) return err(ended.error)
 
     const arrived = isQueued
-      ? await this.arrival(candidate, target, what, sent.value, waitOptions)
+      ? await this.pve.service(HaArrival).wait({guest, running, target, what, upid: sent.value}, waitOptions)
       : await this.verifyOnTarget(guest, target, what)
     const filled = isQueued && arrived.isOk() ? await guard.checkAfter(what) : undefined
     if (filled !== undefined) return err(filled)
     return arrived.asyncAndThen((now) => this.settled(now, candidate, ended.value, mode))
-  }
-
-  /**
-   * Waits for HA to migrate a guest: until it is on the target in its final state, or certainly stays. For a guest that was
-   * running before, `stopped` is not a final state.
-   */
-  private async arrival(
-    {guest, running}: MoveCandidate,
-    target: string,
-    what: string,
-    upid: string,
-    waitOptions: WaitOptions,
-  ): Promise<Result<Guest, Failure>> {
-    const requested = awakeTime(this.clock)
-    let begun = false
-    return until(
-      async () => {
-        const found = await locateGuest(this.cluster, guest)
-        reportAnswer(waitOptions, upid, found)
-        if (found.isErr()) return found.error.kind === 'not-found' ? err(found.error) : undefined
-
-        const {haState = '', node} = found.value
-        const moving = HA_MOVING.has(haState) || (running && haState === 'stopped')
-        begun ||= moving || node !== guest.node
-        if (node === target && !moving) return ok(found.value)
-        if (haState === 'error') return err(notMoved(found.value, target, 'HA reports the state "error"', upid))
-
-        const idle = !moving && (begun || awakeTime(this.clock) - requested > HA_GRACE_MS)
-        if (!idle || node === target) return undefined
-
-        const why = begun ? 'HA moved it to another node, or back' : 'HA did not start the migration'
-        return err(notMoved(found.value, target, why, upid))
-      },
-      pollingOptions(waitOptions, this.clock, POLL_MS, `the HA manager's ${what}`, upid),
-    )
   }
 
   /** The guest on its current node, after its task has succeeded. */
@@ -407,14 +365,6 @@ const NOTHING: MigrationCheck = {running: false, localDisks: [], localResources:
 
 function stateOf({running}: MoveCandidate): string {
   return running ? 'running' : 'stopped'
-}
-
-function notMoved(guest: Guest, target: string, why: string, upid: string): Failure {
-  return failure('task-failed', `${guestLabel(guest)} is on ${guest.node} instead of ${target}: ${why}`, {
-    hint: prose`HA rules or groups may forbid this node. See: ${homelab`proxmox ha status`}`,
-    upid,
-    details: {vmid: guest.vmid, node: guest.node, target, ...(guest.haState !== undefined && {haState: guest.haState})},
-  })
 }
 
 function nativeCommand({type, vmid}: Guest, request: MoveRequest, running: boolean): string {

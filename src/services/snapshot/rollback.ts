@@ -319,7 +319,7 @@ export class SnapshotRollbackService extends Service {
         return changed.map((change) => change.status)
       }
 
-      await clock.sleep(waitOptions.pollIntervalMs ?? POLL_MS, waitOptions.signal)
+      if (!hasWaited.value) await clock.sleep(waitOptions.pollIntervalMs ?? POLL_MS, waitOptions.signal)
     }
   }
 

@@ -1,6 +1,7 @@
 import {err, ok, type ResultAsync, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
+import {isHaRequest} from '../../domain/task/hand-off.js'
 import {
   copiedBytesInLog,
   parseOutcome,
@@ -308,8 +309,7 @@ function reportStart({upid: {upid}, waitOptions, what}: Wait): void {
 
 function logEnd({type, upid}: Upid, what: string, {outcome}: TaskReport): void {
   workLog()?.running.delete(upid)
-  // A task such as `hamigrate` only queues the work.
-  if (outcome !== 'failed') workLog()?.done.push(type.startsWith('ha') ? `request to HA for the ${what}` : what)
+  if (outcome !== 'failed') workLog()?.done.push(isHaRequest(type) ? `request to HA for the ${what}` : what)
 }
 
 /** The newest progress in a log: a percentage, or else a byte count. */

@@ -3,6 +3,7 @@ import {queueCommand} from '../ha/resources.js'
 import type {Call} from '../kernel/call.js'
 import {die} from '../kernel/pve-error.js'
 import type {PropertyRecord} from '../kernel/state.js'
+import type {TaskBody} from '../kernel/tasks.js'
 import type {World} from '../kernel/world.js'
 import {guestLabel, type GuestType} from './guests.js'
 
@@ -62,6 +63,12 @@ export function requestHaState(call: Call, type: GuestType, vmid: number, action
     if (action === 'stop') queueCommand(world, stop)
     else if (resource) world.store.of('haResources').put(id, {...resource, state: 'started'})
   })
+}
+
+/** Starts a guest in a task of its own, or asks HA to do so. */
+export function requestStart(call: Call, type: GuestType, start: TaskBody): string {
+  if (isHaManaged(call, type, call.vmid)) return requestHaState(call, type, call.vmid, 'start')
+  return call.startTask(type === 'qemu' ? 'qmstart' : 'vzstart', call.vmid, start)
 }
 
 /** Asks HA to migrate a guest. */

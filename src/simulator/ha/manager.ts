@@ -237,7 +237,7 @@ class Round {
       }
 
       default: {
-        return resource.state === 'disabled' || resource.state === 'stopped' ? order(service, 'stopped') : service
+        return resource.state === 'disabled' ? order(service, 'stopped') : service
       }
     }
   }

@@ -2,6 +2,7 @@ import {MIB} from '../../domain/units.js'
 import {isAtLeast} from '../../schema/release.js'
 import {withConfigLock} from '../guest/config-lock.js'
 import {checkLock, withOptions} from '../guest/guests.js'
+import {requestStart} from '../guest/ha-request.js'
 import {
   addSnapshot,
   checkNewSnapshot,
@@ -12,7 +13,7 @@ import {
   snapshotOf,
 } from '../guest/snapshots.js'
 import type {Call} from '../kernel/call.js'
-import {die, errorText} from '../kernel/pve-error.js'
+import {die} from '../kernel/pve-error.js'
 import {volumeKey, type GuestConfig, type GuestRecord, type VolumeRecord} from '../kernel/state.js'
 import type {Task} from '../kernel/tasks.js'
 import type {World} from '../kernel/world.js'
@@ -241,13 +242,8 @@ export function rollbackSnapshot(call: Call): string {
     }
 
     const hasState = snapshotOf(loadVm(world, node, vmid), name).vmstate === true
-    if (!start && !hasState) return
-
-    try {
-      await startVm(world, node, vmid, task, {fromMemory: hasState})
-    } catch (error) {
-      task.log(errorText(error))
-    }
+    if (hasState) await startVm(world, node, vmid, task, {fromMemory: true})
+    else if (start) requestStart(call, 'qemu', (child) => startVm(world, node, vmid, child))
   })
 }
 

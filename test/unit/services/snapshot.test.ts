@@ -190,7 +190,7 @@ describe('snapshots', () => {
     it('after a rollback, the client starts the guest if the server does not', async () => {
       expect(await settled(['stopped', 'running'], true)).to.deep.equal(['running'])
       expect(await settled(['stopped'], true)).to.deep.equal(['start after 2s', 'running'])
-      expect(await settled(['stopped'], true, [false, false, true])).to.deep.equal(['start after 3s', 'running'])
+      expect(await settled(['stopped'], true, [false, false, true])).to.deep.equal(['start after 2.5s', 'running'])
     })
 
     /** How it ends when the guest's state cannot be read. */

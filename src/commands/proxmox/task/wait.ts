@@ -6,8 +6,8 @@ import {notify, NOTIFY_HELP, notifyFlag} from '../../../cli/task/notify.js'
 import {TaskCommand} from '../../../cli/task/task-command.js'
 import type {TaskReport} from '../../../domain/task/task.js'
 import {joinProse} from '../../../domain/text/advice.js'
+import {TaskOutcome} from '../../../services/migration/task-outcome.js'
 import {fanOut, successfulValues, type TargetResult} from '../../../services/operation/fan-out.js'
-import {TaskService} from '../../../services/task/tasks.js'
 
 type TaskWaitOutput = Results<TaskReport> | TaskReport
 type WaitFlags = FlagValues<typeof TaskWait.flags>
@@ -15,6 +15,8 @@ type WaitFlags = FlagValues<typeof TaskWait.flags>
 export default class TaskWait extends TaskCommand<TaskWaitOutput> {
   static override summary = 'Wait for tasks to finish.'
   static override description = `By default, the command waits until all the tasks that you name have finished. With --any, it returns when the first one succeeds or fails, and reports the rest as skipped.
+
+Some tasks only hand their work on: HA starts, stops and migrations, a VM's reboot, and the start after a rollback, restore or creation. The command waits for that work too, and fails if it does.
 
 ${NOTIFY_HELP}`
 
@@ -53,11 +55,11 @@ ${NOTIFY_HELP}`
 
   /** Waits for all tasks at the same time. With `--any` or `--fail-fast`, one result ends the wait for the others. */
   private async waitForTasks(upids: readonly string[], flags: WaitFlags): Promise<TargetResult<TaskReport>[]> {
-    const tasks = await this.use(TaskService)
+    const tasks = await this.use(TaskOutcome)
     const enough = new AbortController()
     const waitForTask = async (upid: string) => {
       const signal = AbortSignal.any([this.signal, enough.signal])
-      const result = await tasks.waitOk(upid, this.describe(upid), {...this.waitOptions(flags), signal})
+      const result = await tasks.wait(upid, this.describe(upid), {...this.waitOptions(flags), signal})
       if (flags.any || (flags['fail-fast'] && result.isErr())) enough.abort()
       return result
     }

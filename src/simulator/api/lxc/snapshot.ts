@@ -1,6 +1,7 @@
 import {isAtLeast} from '../../../schema/release.js'
 import {withConfigLock} from '../../guest/config-lock.js'
 import {checkLock, checkWritable, isTemplate, loadGuest, setOptions} from '../../guest/guests.js'
+import {requestStart} from '../../guest/ha-request.js'
 import {
   addSnapshot,
   checkNewSnapshot,
@@ -120,7 +121,7 @@ export const lxcSnapshotRoutes: Routes = {
         world.store.of('guests').put(vmid, {...current, ...systemAt(current, name), config})
         rewindStamps(world, {node, config}, name)
       })
-      if (call.flag('start')) await startContainer(world, node, vmid, task)
+      if (call.flag('start')) requestStart(call, 'lxc', (child) => startContainer(world, node, vmid, child))
     })
   },
 }

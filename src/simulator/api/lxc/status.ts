@@ -1,6 +1,6 @@
 import {withConfigLock} from '../../guest/config-lock.js'
 import {checkLock, guestOn, loadGuest} from '../../guest/guests.js'
-import {isHaManaged, requestHaState} from '../../guest/ha-request.js'
+import {isHaManaged, requestHaState, requestStart} from '../../guest/ha-request.js'
 import {overruling} from '../../guest/power.js'
 import type {Call, Routes} from '../../kernel/call.js'
 import {die, paramError} from '../../kernel/pve-error.js'
@@ -25,8 +25,7 @@ export const lxcStatusRoutes: Routes = {
     if (isRunning(call)) die(`CT ${vmid} already running`)
 
     world.checkQuorum(node)
-    if (isHaManaged(call, 'lxc', vmid)) return requestHaState(call, 'lxc', vmid, 'start')
-    return call.startTask('vzstart', vmid, (task) => startContainer(world, node, vmid, task, {skiplock}))
+    return requestStart(call, 'lxc', (task) => startContainer(world, node, vmid, task, {skiplock}))
   },
 
   [`POST ${PATH}/stop`](call) {

@@ -1,4 +1,4 @@
-import {isHaManaged, requestHaState} from '../../guest/ha-request.js'
+import {isHaManaged, requestHaState, requestStart} from '../../guest/ha-request.js'
 import {overruling} from '../../guest/power.js'
 import type {Call, Routes} from '../../kernel/call.js'
 import {die, paramError} from '../../kernel/pve-error.js'
@@ -33,8 +33,7 @@ export const qemuStatusRoutes: Routes = {
     }
 
     world.checkQuorum(node)
-    if (isHaManaged(call, 'qemu', vmid)) return requestHaState(call, 'qemu', vmid, 'start')
-    return call.startTask('qmstart', vmid, (task) =>
+    return requestStart(call, 'qemu', (task) =>
       startVm(world, node, vmid, task, {skiplock, timeout: call.number('timeout')}),
     )
   },

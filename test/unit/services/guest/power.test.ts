@@ -78,7 +78,14 @@ describe('power of guests', () => {
 
   for (const [title, verb, world, result, requests, waited] of [
     ['fails if the guest stays off', 'start', {statuses: ['stopped']}, 'task-failed', ['start pve1'], 6000],
-    ['fails if no start follows', 'reboot', {statuses: ['running', 'stopped']}, 'task-failed', ['reboot pve1'], 61_000],
+    [
+      'fails if no start follows',
+      'reboot',
+      {statuses: ['running', 'stopped'], sent: task('qmreboot')},
+      'task-failed',
+      ['reboot pve1'],
+      61_000,
+    ],
     ['reports a VM that stays paused', 'reset', {statuses: ['paused']}, 'paused on pve1', ['reset pve1'], 1000],
     ['starts', 'start', {statuses: ['stopped', 'running']}, 'running on pve1', ['start pve1'], 1000],
     ['leaves what runs', 'start', {statuses: ['running']}, 'running on pve1 already', [], 0],

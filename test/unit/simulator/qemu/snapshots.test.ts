@@ -29,6 +29,8 @@ describe('going back to a snapshot of a simulated VM that runs', () => {
       await act('PUT config', {name: 'changed', memory: 192, tags: 'later'})
       const {pid} = await cluster.call('GET /nodes/n1/qemu/100/status/current')
       expect(await act('POST snapshot/before/rollback', rollback)).to.equal('task: OK')
+      // The start is a second task.
+      await cluster.world.clock.advance(2)
 
       const current = await cluster.call('GET /nodes/n1/qemu/100/status/current')
       expect(current).to.include({name: 'orig', status})

@@ -121,7 +121,10 @@ export async function runChange<P extends object, D extends TaskResult>(
   )) as D | Preview<P>
 }
 
-/** Makes the same change to several targets, a few at a time. If one of them is refused, the others are still changed. */
+/**
+ * Makes the same change to several targets, a few at a time.
+ * If one of them is refused, the others are still changed. With `--fail-fast`, none is.
+ */
 export async function runChanges<T, P extends object, D extends TaskResult>(
   command: BaseCommand,
   change: ChangeTargets<T, P, D>,
@@ -159,9 +162,16 @@ class Change<T, P extends object, D extends TaskResult> {
     const showsPlans = flags['dry-run'] || flags['print-native'] || mustAsk
 
     // If nothing needs the plans first, each target is planned just before it is changed.
-    if (!showsPlans && change.review === undefined && only === undefined) return this.applyToAll()
+    const needsPlans = showsPlans || flags['fail-fast'] === true || change.review !== undefined || only !== undefined
+    if (!needsPlans) return this.applyToAll()
 
     const planned = await this.planAll()
+    if (flags['fail-fast'] && planned.some(({plan}) => plan.isErr())) {
+      if (!flags['dry-run']) return this.refuseAll(planned)
+
+      command.note('with --fail-fast, nothing would be changed')
+    }
+
     const plans = compact(planned.map(({plan}) => plan.unwrapOr(undefined)))
     if (flags['print-native']) return showNative(command, plans)
 
@@ -184,6 +194,16 @@ class Change<T, P extends object, D extends TaskResult> {
     }
 
     return planned
+  }
+
+  /** Reports the targets that are refused. The others count as skipped. */
+  private async refuseAll(planned: readonly PlannedTarget<T, P, D>[]): Promise<Results<D>> {
+    for (const {plan, target} of planned) {
+      if (plan.isErr()) this.#results.set(target, {target: this.change.nameOf(target), ok: false, error: plan.error})
+    }
+
+    this.command.note('nothing was changed, because of --fail-fast')
+    return this.report(await this.collectResults())
   }
 
   private plannedAmong(targets: readonly T[]): PlannedTarget<T, P, D>[] {

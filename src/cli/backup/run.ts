@@ -36,9 +36,11 @@ export async function backUpGuests(
     const request = await requestFor(guest)
     if (request.isErr()) return err(request.error)
 
-    const planned = flags['dry-run']
-      ? await service.plan(guest, request.value)
-      : service.planQueued(guest, request.value, onBusy)
+    const checked = flags['dry-run'] || flags['fail-fast'] ? await service.plan(guest, request.value) : undefined
+    if (checked?.isErr()) return err(checked.error)
+
+    const planned =
+      flags['dry-run'] && checked !== undefined ? checked : service.planQueued(guest, request.value, onBusy)
     return planned.map((backup) => ({
       ...backup,
       apply: (options: ApplyOptions) => backup.apply(options).map(backupOutput),

@@ -6,8 +6,9 @@ import {guestOnNode, guestNameOrId, type Guest} from '../../domain/guest.js'
 import {LIMITS} from '../../domain/limits.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {utf8Text} from '../../domain/text/bytes.js'
+import {notRunning, withStartFirstHint} from '../../services/guest/power-failures.js'
 import {GuestService} from '../../services/lookup/guests.js'
-import {fanOut} from '../../services/operation/fan-out.js'
+import {fanOut, type TargetResult} from '../../services/operation/fan-out.js'
 import {BaseCommand} from '../base-command.js'
 import {parallelFlags, selectorFlags} from '../flags.js'
 import type {GlobalFlags} from '../global-flags.js'
@@ -104,11 +105,10 @@ export abstract class GuestExecCommand<Flags extends ExecFlags = ExecFlags> exte
 
   private async runInAll(guests: readonly Guest[], command: readonly string[], flags: Flags) {
     this.sharedInput = await this.readSharedInput(flags)
-    const done = await fanOut(guests, guestNameOrId, async (guest) => this.runLabelled(guest, command, flags), {
-      parallel: flags.parallel,
-      failFast: flags['fail-fast'],
-      signal: this.signal,
-    })
+    const stopped = flags['fail-fast'] ? guests.filter(({status}) => status === 'stopped') : []
+    const act = async (guest: Guest) => this.runLabelled(guest, command, flags)
+    const options = {parallel: flags.parallel, failFast: flags['fail-fast'], signal: this.signal}
+    const done = stopped.length > 0 ? stopped.map(refuseStopped) : await fanOut(guests, guestNameOrId, act, options)
     const failures = targetErrors(done)
     const exitCode = failures.length === 0 ? 0 : EXIT_CODES.partial
     const document = showResults(this, done, guests.length, {text: ''}, {exitCode})
@@ -189,6 +189,14 @@ export abstract class GuestExecCommand<Flags extends ExecFlags = ExecFlags> exte
     if (stderr !== undefined && stderr.length > 0) this.runtime.stderr.write(stderr)
     if (stdoutTruncated === true) await this.warning('the output was truncated by the guest agent')
     if (stderrTruncated === true) await this.warning('stderr was truncated by the guest agent')
+  }
+}
+
+function refuseStopped(guest: Guest): TargetResult<never> {
+  return {
+    target: guestNameOrId(guest),
+    ok: false,
+    error: withStartFirstHint(notRunning('run a command in', guest), guest),
   }
 }
 

@@ -9,6 +9,7 @@ import {
   type Parameters,
   type Place,
 } from '../../domain/entry/kind.js'
+import {FIREWALL_OPTIONS, RULE} from '../../domain/entry/network.js'
 import {itemKey} from '../../domain/resource/firewall/items.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import {homelab, prose, type Prose} from '../../domain/text/advice.js'
@@ -150,9 +151,10 @@ abstract class EntryChangeCommand extends UndoableCommand {
   }
 
   /** Makes a change. If it can block access to the server, it asks first, and lists earlier changes that take effect as well. */
-  protected async change(plan: Plan<EntryPreview, EntryChange>, target: EntryTarget, question?: string) {
+  protected async change(planned: Plan<EntryPreview, EntryChange>, target: EntryTarget, question?: string) {
     const {kind} = this
     const {flags, place} = target
+    const plan = {...planned, warnings: [...planned.warnings, ...(await this.firewallWarnings(place, planned.preview))]}
     const text = textOf(kind)
     const isApplied = kind.pending !== undefined && flags['apply'] === true
     const others = isApplied ? await this.unwrap((await this.pendingService()).list(kind.pending, nodeOf(place))) : []
@@ -161,7 +163,7 @@ abstract class EntryChangeCommand extends UndoableCommand {
     const isRisky = mayAsk && (isApplied || (await this.unwrap(entries.canLockOut(kind, place, plan.preview))))
     const questions = [question, ...(isRisky && (isApplied || question === undefined) ? [riskOf(kind, place)] : [])]
     const asked = questions.filter((entry) => entry !== undefined).join(' ')
-    const make = async (guarded: typeof plan) => {
+    const make = async (guarded: typeof planned) => {
       const done = await runChange(this, guarded, flags as ChangeFlags, {
         ...text,
         planned: (preview) =>
@@ -184,6 +186,13 @@ abstract class EntryChangeCommand extends UndoableCommand {
         : {}
     const id = String(entry[kind.alias ?? ''] ?? target.id)
     return this.keepOrUndo(riskyChangeOf(kind, place, id, plan.preview), plan, make)
+  }
+
+  private async firewallWarnings(place: Place, preview: EntryPreview): Promise<Prose[]> {
+    if (this.kind !== RULE && this.kind !== FIREWALL_OPTIONS) return []
+
+    const {FirewallCheck} = await import('../../services/device/firewall-check.js')
+    return (await this.use(FirewallCheck)).warningsOfEntry(this.kind, place, preview)
   }
 
   private async pendingService() {

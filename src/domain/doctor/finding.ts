@@ -11,6 +11,7 @@ type DoctorCode =
   | `certificate-${'expired' | 'expiring'}`
   | 'clock-wrong'
   | `disk-${'failing' | 'hot' | 'orphaned' | 'unreferenced' | 'unused' | 'worn'}`
+  | 'firewall-off'
   | `guest-${'disk-full' | 'frozen'}`
   | `ha-${'disarmed' | 'failed' | 'local-disk' | 'maintenance' | 'waiting'}`
   | `node-${'outdated' | 'silent' | 'stalled'}`

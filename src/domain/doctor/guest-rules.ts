@@ -2,13 +2,14 @@ import type {HaStatus} from '../cluster/health.js'
 import type {ClusterResources} from '../cluster/resources.js'
 import {attachCommand} from '../device/disk-rules.js'
 import {isCloudInitVolume} from '../device/disks.js'
+import type {FirewallGap} from '../device/firewall.js'
 import {guestLabel, guestArgumentFor, type Guest} from '../guest.js'
 import {guestCommand} from '../guest/native-command.js'
 import {readHaResources} from '../placement/ha-rules.js'
 import {STRANDING_ADVICE} from '../placement/ha-stranding.js'
 import type {Snapshot} from '../snapshot/snapshot.js'
 import {lockMeaning} from '../task/locks.js'
-import {homelab, prose, runOn, sentences, type Prose} from '../text/advice.js'
+import {homelab, inSequence, prose, runOn, sentences, type Prose} from '../text/advice.js'
 import {formatSize} from '../text/size.js'
 import {formatTimeWithZone} from '../time/format.js'
 import {type Diagnosis} from './finding.js'
@@ -54,6 +55,22 @@ export function lockFindings(
       },
     ]
   })
+}
+
+/** The finding for a guest whose enabled firewall rules depend on a firewall that is off. */
+export function firewallFindings(guest: Guest, gaps: readonly FirewallGap[], guests: readonly Guest[]): Diagnosis[] {
+  const [first, ...others] = gaps.map(({fix}) => fix)
+  if (first === undefined) return []
+  return [
+    {
+      code: 'firewall-off',
+      severity: 'warning',
+      subject: guestArgumentFor(guest, guests),
+      message: 'its firewall rules are not in effect',
+      evidence: `${gaps.map(({message}) => message).join('; ')}. Once enabled, a firewall drops incoming traffic that no rule allows`,
+      fix: inSequence(first, ...others),
+    },
+  ]
 }
 
 /** VMs that QEMU froze because their storage was full or unreachable. They stay frozen after it has recovered. */

@@ -79,7 +79,7 @@ export function jobsOfGuests(present: readonly BackupJob[], changes: JobChanges,
     return {
       node,
       newNode,
-      label: type === undefined ? `guest ${vmid}` : guestLabel({...subject, type}),
+      label: type === undefined ? standInLabel(vmid) : guestLabel({...subject, type}),
       vmid,
       before: including(present, node, (job) => pool ?? assumedPool(job)),
       after: including(planned, newNode, (job) => (isMoved ? pools.get(vmid) : (pool ?? assumedPool(job)))),
@@ -89,6 +89,10 @@ export function jobsOfGuests(present: readonly BackupJob[], changes: JobChanges,
       },
     }
   })
+}
+
+function standInLabel(vmid: number): string {
+  return vmid === OTHER_VMID ? 'any guests that this login cannot see' : `guest ${vmid}`
 }
 
 function standIns(jobs: readonly BackupJob[], {resources, seesAllGuests}: View): Subject[] {

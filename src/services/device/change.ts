@@ -67,7 +67,7 @@ export interface DevicePreview
   readonly changes: boolean
   /** The equivalent commands for a shell on the node. */
   readonly commands: readonly string[]
-  readonly warnings: readonly string[]
+  readonly warnings: readonly Prose[]
 }
 
 export type DevicePlan = Plan<DevicePreview, DeviceChange>
@@ -80,7 +80,7 @@ export interface PlannedChange {
   readonly action: DeviceAction
   readonly key: string
   readonly facts: DeviceFacts
-  readonly warnings?: readonly string[]
+  readonly warnings?: readonly Prose[]
   /** Options to set in the configuration. */
   readonly set?: SettingValues
   /** Sends another request instead of changing options. */

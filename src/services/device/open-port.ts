@@ -1,25 +1,18 @@
 import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
+import type {FirewallGap} from '../../domain/device/firewall.js'
 import {storedAddress} from '../../domain/entry/cidr.js'
 import type {Entry} from '../../domain/entry/kind.js'
 import {FIREWALL_OPTIONS, RULE} from '../../domain/entry/network.js'
 import {fail, type Failure} from '../../domain/failure.js'
-import {guestRef, guestNameOrId, type Guest, type GuestRef} from '../../domain/guest.js'
-import {homelab, type Prose} from '../../domain/text/advice.js'
+import {guestRef, type Guest, type GuestRef} from '../../domain/guest.js'
 import {awakeTime} from '../../domain/time/clock.js'
 import {EntryService} from '../entry/entries.js'
-import {PlaceService} from '../entry/place.js'
+import {CLUSTER_FIREWALL_PLACE, guestFirewallPlace} from '../entry/place.js'
 import {GuestService} from '../lookup/guests.js'
 import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
 import {Service} from '../service.js'
+import {FirewallCheck} from './firewall-check.js'
 import {NicService} from './nics.js'
-
-/** A disabled firewall that would make the rule ineffective. */
-interface FirewallGap {
-  readonly missing: 'cluster' | 'guest' | 'nic'
-  readonly message: string
-  /** The command that enables the firewall. */
-  readonly fix: Prose
-}
 
 export interface OpenPort extends GuestRef, TaskResult {
   readonly port: string
@@ -44,7 +37,7 @@ type Step = () => PromiseLike<Result<unknown, Failure>>
 /** Opens a port in the firewall of a guest, and checks that the firewall is enabled. */
 export class OpenPortService extends Service {
   private readonly entries = this.pve.service(EntryService)
-  private readonly places = this.pve.service(PlaceService)
+  private readonly check = this.pve.service(FirewallCheck)
   private readonly nics = this.pve.service(NicService)
   private readonly lookup = this.pve.service(GuestService)
 
@@ -60,14 +53,13 @@ export class OpenPortService extends Service {
     {enable, from, port: text}: OpenPortRequest,
   ): Promise<Result<Plan<OpenPort, OpenPort>, Failure>> {
     const parameters = {type: 'in', action: 'ACCEPT', ...port, ...(from !== undefined && {source: from})}
-    const found = await this.places.firewall({guest: String(guest.vmid)}, true)
-    if (found.isErr()) return err(found.error)
-
-    const place = found.value
+    const place = guestFirewallPlace(guest, true)
     const rules = await this.entries.list(RULE, place)
     if (rules.isErr()) return err(rules.error)
 
-    const gaps = await this.gaps(guest)
+    const gaps = await this.check
+      .isClusterOn()
+      .andThen((isClusterOn) => this.check.gapsOf(guest, [{...RULE.constant, ...parameters}], {isClusterOn}))
     if (gaps.isErr()) return err(gaps.error)
 
     const ruleExists = rules.value.some((rule) => isSame(rule, parameters))
@@ -82,10 +74,10 @@ export class OpenPortService extends Service {
       effective: missing.length === 0,
       missing,
     })
-    const steps: Step[] = enable ? gaps.value.map(({step}) => step) : []
+    const steps: Step[] = enable ? gaps.value.map((gap) => () => this.switchOn(guest, gap)) : []
     return ok(
       makePlan<OpenPort, OpenPort>({
-        preview: result(gaps.value.map(({gap}) => gap)),
+        preview: result(gaps.value),
         changes: !ruleExists || steps.length > 0,
         // Enabling a firewall blocks every connection that no rule allows, so it needs confirmation.
         destructive: steps.length > 0,
@@ -96,56 +88,17 @@ export class OpenPortService extends Service {
               (before, step) => before.andThen(() => new ResultAsync(Promise.resolve(step()))),
               okAsync(undefined),
             )
-            .map(() => result(enable ? [] : gaps.value.map(({gap}) => gap))),
+            .map(() => result(enable ? [] : gaps.value)),
       }),
     )
   }
 
-  /** Disabled firewalls, from the guest to the cluster, with the changes that enable them. */
-  private async gaps(guest: Guest): Promise<Result<{readonly gap: FirewallGap; readonly step: Step}[], Failure>> {
-    const name = guestNameOrId(guest)
-    const command = guest.type === 'lxc' ? 'lxc' : 'vm'
-    const nics = await this.nics.list(guest)
-    if (nics.isErr()) return err(nics.error)
+  private async switchOn(guest: Guest, {missing, nic}: FirewallGap): Promise<Result<unknown, Failure>> {
+    if (nic !== undefined) return this.switchOnNic(guest, nic)
 
-    const gaps = nics.value
-      .filter(({firewall}) => !firewall)
-      .map(({key: nic}) => ({
-        gap: {
-          missing: 'nic' as const,
-          message: `the firewall is off for ${nic} of ${name}`,
-          fix: homelab`proxmox ${command} nic set ${name} ${nic} --firewall`,
-        },
-        step: () => this.switchOnNic(guest, nic),
-      }))
-    const levels = [
-      {
-        missing: 'guest',
-        message: `the firewall of ${name} is off`,
-        choice: {guest: String(guest.vmid)},
-        flags: ['--guest', name],
-      },
-      {missing: 'cluster', message: 'the firewall of the cluster is off', choice: {}, flags: []},
-    ] as const
-    const all: {gap: FirewallGap; step: Step}[] = gaps
-    for (const {choice, flags, message, missing} of levels) {
-      const place = await this.places.firewall(choice)
-      if (place.isErr()) return err(place.error)
-
-      const options = await this.entries.show(FIREWALL_OPTIONS, place.value, '')
-      if (options.isErr()) return err(options.error)
-      if (options.value['enabled'] === true) continue
-
-      all.push({
-        gap: {missing, message, fix: homelab`proxmox firewall options set ${flags} --enabled`},
-        step: async () =>
-          (await this.entries.planSet(FIREWALL_OPTIONS, place.value, '', {parameters: {enable: '1'}})).asyncAndThen(
-            (plan) => plan.apply({deadline: Number.POSITIVE_INFINITY}),
-          ),
-      })
-    }
-
-    return ok(all)
+    const place = missing === 'guest' ? guestFirewallPlace(guest) : CLUSTER_FIREWALL_PLACE
+    const plan = await this.entries.planSet(FIREWALL_OPTIONS, place, '', {parameters: {enable: '1'}})
+    return plan.asyncAndThen((planned) => planned.apply({deadline: Number.POSITIVE_INFINITY}))
   }
 
   private async switchOnNic(guest: Guest, nic: string): Promise<Result<unknown, Failure>> {

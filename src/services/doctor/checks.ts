@@ -40,6 +40,7 @@ import {SnapshotService} from '../snapshot/snapshots.js'
 import {leftoverDisks} from './disks.js'
 import {SEVERAL_REQUESTS, type Facts} from './facts.js'
 import {guestFileSystems} from './file-systems.js'
+import {ineffectiveRules} from './firewalls.js'
 import {orphanedBackups} from './orphaned-backups.js'
 import {poolHealth, storageHealth} from './pools.js'
 import {evaluateResults} from './results.js'
@@ -195,6 +196,8 @@ export const CHECKS = {
       ([permissions, onNode, expiry]) => [...permissionFindings(facts.settings.login, permissions, onNode), ...expiry],
     ),
 
+  firewalls: ineffectiveRules,
+
   disks: leftoverDisks,
 
   snapshots: (facts) =>
@@ -211,7 +214,15 @@ export type CheckName = keyof typeof CHECKS
 
 /** Checks that read only data of the whole cluster, or report missing nodes themselves. */
 const WITHOUT_NODES: ReadonlySet<CheckName> = new Set(['connection', 'filesystems', 'ha', 'permissions', 'quorum'])
-const ABOUT_GUESTS: ReadonlySet<CheckName> = new Set(['backups', 'disks', 'jobs', 'locks', 'replications', 'snapshots'])
+const ABOUT_GUESTS: ReadonlySet<CheckName> = new Set([
+  'backups',
+  'disks',
+  'firewalls',
+  'jobs',
+  'locks',
+  'replications',
+  'snapshots',
+])
 
 /**
  * Reports what a check has skipped without an error: nodes that do not respond, and guests or storages that the login cannot see.

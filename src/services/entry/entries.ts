@@ -21,6 +21,7 @@ import {EntryRepository, type EntryRequest, type FoundEntry} from '../../reposit
 import {ReleaseGate} from '../access/release.js'
 import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
 import {Service} from '../service.js'
+import {CLUSTER_FIREWALL_PLACE} from './place.js'
 
 export interface EntryChange extends TaskResult {
   /** Absent for kinds that have only a single entry. */
@@ -182,9 +183,8 @@ export class EntryService extends Service {
   /** True for changes of the cluster's or a node's firewall that can block access to the nodes. */
   canLockOut(kind: EntryKind, place: Place, {action, entry, parameters}: EntryPreview): ResultAsync<boolean, Failure> {
     const values = parameters ?? settableValuesOf(kind, entry ?? {})
-    const cluster = {base: '/cluster/firewall', values: {}}
     return kind.owner === 'firewall' || kind.owner === 'firewall-rules'
-      ? this.show(FIREWALL_OPTIONS, cluster, '').map(({enabled}) =>
+      ? this.show(FIREWALL_OPTIONS, CLUSTER_FIREWALL_PLACE, '').map(({enabled}) =>
           canLockOut(kind, place, action, values, enabled === true),
         )
       : okAsync(false)

@@ -1,6 +1,7 @@
 import {ok, okAsync, type ResultAsync} from 'neverthrow'
 import type {EntryKind, Place} from '../../domain/entry/kind.js'
 import {fail, failAsync, type Failure} from '../../domain/failure.js'
+import type {Guest} from '../../domain/guest.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
 import {ReleaseGate} from '../access/release.js'
 import {GuestService} from '../lookup/guests.js'
@@ -16,6 +17,13 @@ export interface PlaceChoice {
   readonly group?: string | undefined
   /** The object that entries of some kinds belong to, e.g. the VNet of a subnet. */
   readonly parent?: string | undefined
+}
+
+export const CLUSTER_FIREWALL_PLACE: Place = {base: '/cluster/firewall', values: {}}
+
+/** Path of a guest's firewall settings, or only of its rules. */
+export function guestFirewallPlace({node, type, vmid}: Guest, rules = false): Place {
+  return {base: `/nodes/{node}/${type}/{vmid}/firewall${rules ? '/rules' : ''}`, values: {node, vmid: String(vmid)}}
 }
 
 /** Determines the API path of an owner's entries. */
@@ -58,10 +66,7 @@ export class PlaceService extends Service {
     if (group !== undefined) return okAsync({base: '/cluster/firewall/groups/{group}', values: {group}})
     if (node !== undefined) return this.node(node).map((name) => ({base: `/nodes/{node}${end}`, values: {node: name}}))
     if (guest === undefined) return okAsync({base: `/cluster${end}`, values: {}})
-    return this.lookup.find(undefined, guest).map((found) => ({
-      base: `/nodes/{node}/${found.type}/{vmid}${end}`,
-      values: {node: found.node, vmid: String(found.vmid)},
-    }))
+    return this.lookup.find(undefined, guest).map((found) => guestFirewallPlace(found, rules))
   }
 
   /** The requested node, which must be online, or the only one. */

@@ -25,7 +25,7 @@ export interface PlannedChanges extends JobChanges {
   readonly storages?: PlannedStorages
 }
 
-/** What a new pool or node means for the backups of guests. */
+/** What a change of jobs, or a new pool or node, means for the backups of guests. */
 export interface GuestLosses {
   readonly warnings: readonly string[]
   /** True if the user should be asked. A login that cannot read the jobs only gets a warning. */
@@ -68,9 +68,17 @@ export class BackupLosses extends Service {
   readonly #retention = this.pve.service(RetentionService)
   readonly #definitions = this.pve.repository(StorageRepository)
 
-  /** The losses that a new, changed or deleted job causes. Passes on the failures of reading the cluster's configuration. */
-  ofJob(id: string, planned: PlannedChanges): ResultAsync<string[], Failure> {
-    return this.#guestJobs(planned).andThen((guests) => this.#deletions(guests, planned, (job) => job.id === id))
+  /**
+   * The losses that a new, changed or deleted job causes. Guests that lose their only job are named, but only deleted
+   * backups count as a loss to ask about. Passes on the failures of reading the cluster's configuration.
+   */
+  ofJob(id: string, planned: PlannedChanges): ResultAsync<GuestLosses, Failure> {
+    return this.steps(async function* () {
+      const guests = yield* this.#guestJobs(planned)
+      const left = yield* this.#leftWithoutJob(guests.filter(({before}) => before.some((job) => job.id === id)))
+      const deletions = yield* this.#deletions(guests, planned, (job) => job.id === id)
+      return ok({warnings: [...left, ...deletions], isLoss: deletions.length > 0})
+    })
   }
 
   /** The losses of guests that join or leave a pool. */
@@ -150,9 +158,10 @@ export class BackupLosses extends Service {
       const left = guests.filter(
         ({after, before, newNode, node}) => before.some(worksOn(node)) && !after.some(worksOn(newNode)),
       )
-      return left.map(({before, label}) => {
-        const jobs = before.map(({id}) => id).join(', ')
-        return `after this change, no backup job backs up ${label} (until now: ${jobs})`
+      const byJobs = Map.groupBy(left, ({before}) => before.map(({id}) => id).join(', '))
+      return [...byJobs].map(([jobs, group]) => {
+        const labels = new Set(group.map(({label}) => label))
+        return `after this change, no backup job backs up ${[...labels].join(', ')} (until now: ${jobs})`
       })
     })
   }

@@ -54,7 +54,7 @@ describe('changing the retention of backups', () => {
     await homelab.run('job set nightly --disable')
     await homelab.run('job set nightly --enable --yes')
     await homelab.run("job set second --schedule '*/6:00' --keep-last 16")
-    expect((await homelab.run('job delete nightly second --yes')).output).not.to.contain('warning')
+    expect((await homelab.run('job delete nightly second --yes')).output).not.to.contain('deletes')
   })
 
   it('changes one rule of the policy that a job inherits from its storage, or else from its node', async () => {

@@ -15,7 +15,7 @@ A job selects its guests in one of three ways: a list, --all or --pool. Setting 
 
 A flag such as --keep-daily changes only its own rule, in the retention policy that the job has or inherits. It replaces keep-all. 0 removes a rule, and a job without rules keeps all backups. --keep replaces the whole policy.
 
-The command asks for confirmation if a change makes the jobs delete backups that would otherwise be kept.
+The command asks for confirmation if a change makes the jobs delete backups that would otherwise be kept. It warns about the guests that lose their only job.
 
 The exit code is 6 if someone else changes the job at the same time.`
 

@@ -10,6 +10,7 @@ import {settingsFrom} from '../../../domain/resource/settings.js'
 import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
 import type {Assessment, PlanContext, Refusal} from '../kind.js'
+import {gapsAfterPlan} from './gaps.js'
 import {findOwner} from './read.js'
 import {brokenReferences} from './references.js'
 import {requestOf} from './write.js'
@@ -62,6 +63,7 @@ export function assessFirewall(change: Change, context: PlanContext): ResultAsyn
     const warnings = [
       ...writes.flatMap((step) => reader.api.warnings(requestOf(reader, step))),
       ...(references.warnings ?? []),
+      ...(await gapsAfterPlan(change, context)),
       ...(canLockOut ? ['this can block access to the nodes'] : []),
     ]
     return ok({refusals: [...refusals, ...(references.refusals ?? [])], warnings, canLockOut})

@@ -15,6 +15,7 @@ import {
 import type {Desired, Resource} from '../../../domain/resource/resource.js'
 import {settingsFrom, type Settings} from '../../../domain/resource/settings.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
+import {CLUSTER_FIREWALL_PLACE, guestFirewallPlace} from '../../entry/place.js'
 import {findGuest} from '../guest/lookup.js'
 import {listGuests} from '../guest/read.js'
 import type {ResourceListing} from '../kind.js'
@@ -54,7 +55,7 @@ const LISTS = {alias: ['aliases', 'name'], ipset: ['ipset', 'name'], group: ['gr
 export function findOwner(reader: ClusterReader, id: string): ResultAsync<Owner | undefined, Failure> {
   const name = id.slice(id.indexOf('/') + 1)
   if (id === CLUSTER_FIREWALL) {
-    return okAsync({id, title: id, place: {base: '/cluster/firewall', values: {}}, items: ['alias', 'ipset', 'group']})
+    return okAsync({id, title: id, place: CLUSTER_FIREWALL_PLACE, items: ['alias', 'ipset', 'group']})
   }
 
   if (id.startsWith('node/')) {
@@ -67,7 +68,7 @@ export function findOwner(reader: ClusterReader, id: string): ResultAsync<Owner 
       guest && {
         id: `guest/${guest.vmid}`,
         title: guest.name === undefined ? `guest/${guest.vmid}` : `guest/${guest.name} (${guest.vmid})`,
-        place: {base: `/nodes/{node}/${guest.type}/{vmid}/firewall`, values: {node: guest.node, vmid: `${guest.vmid}`}},
+        place: guestFirewallPlace(guest),
         items: ['alias', 'ipset'],
       },
   )

@@ -139,7 +139,7 @@ function userName(firewall: string, key: string): string {
 }
 
 /** @returns undefined if the firewall cannot be read */
-async function statesOf(id: string, {changes, reader}: Context): Promise<States | undefined> {
+export async function statesOf(id: string, {changes, reader}: Context): Promise<States | undefined> {
   if (changes.some((other) => other.action === 'delete' && id === `guest/${other.id}`)) return EMPTY
 
   const read = await readFirewall(reader, id)

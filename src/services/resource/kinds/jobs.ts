@@ -10,7 +10,7 @@ import {prose, runOn} from '../../../domain/text/advice.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
 import {BackupLosses} from '../../storage/backup-losses.js'
 import type {Assessment, PlanContext, ResourceKind} from '../kind.js'
-import {combined, deletesBackups, GUEST_DELETION, guestRow, loginOf, named, pruningChanges, refuse} from './checks.js'
+import {combined, GUEST_DELETION, guestRow, loginOf, named, pruningChanges, refuse} from './checks.js'
 import {ConfigResource} from './config-resource.js'
 
 const BACKUP_JOB: EntryKind = {
@@ -65,7 +65,8 @@ const ROOT_ONLY = ['dumpdir', 'script', 'tmpdir']
 function assessRetention(change: Change, context: PlanContext): ResultAsync<Assessment, Failure> {
   // An undo can reduce a change, which is then not the one in the context.
   const planned = pruningChanges({...context, changes: [...context.changes, change]})
-  return context.reader.pve.service(BackupLosses).ofJob(change.id, planned).map(deletesBackups)
+  const losses = context.reader.pve.service(BackupLosses).ofJob(change.id, planned)
+  return losses.map(({isLoss, warnings}) => ({warnings, destructive: isLoss}))
 }
 
 function assessBackupJob(change: Change, context: PlanContext) {

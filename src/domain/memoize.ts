@@ -26,3 +26,10 @@ export function memoizeWeakly<K extends object, V extends object>(compute: (key:
     return result
   }
 }
+
+/** Returns the value of a key, and computes it on first use. */
+export function cached<T>(cache: Map<string, T>, key: string, compute: () => T): T {
+  const value = cache.get(key) ?? compute()
+  cache.set(key, value)
+  return value
+}

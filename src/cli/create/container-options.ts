@@ -14,9 +14,10 @@ export const containerOptions = {
   ...bootOptions(asIs),
   ...inGroup('SOURCE', {
     oci: text(
-      'Create the container from an OCI image, e.g. docker.io/library/nginx:1.27. Requires Proxmox VE 9.1 or later.',
+      'Create the container from an OCI image, e.g. docker.io/library/nginx:1.27. The default tag is latest. Requires Proxmox VE 9.1 or later.',
       'REFERENCE',
     ),
+    pull: only('Pull the OCI image even if it is stored. The tag latest is always pulled.'),
     download: yesNo('Download the template if it is not on any storage yet. Default: on.'),
     'template-storage': text('Storage to download the template or OCI image to.', 'STORAGE'),
   }),

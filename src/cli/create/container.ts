@@ -6,6 +6,7 @@ import {parseDiskSpec, withBackupDefault, type DiskSpec} from '../../domain/devi
 import {numberedNets, parseNetSpec, type NetSpec} from '../../domain/device/net-spec.js'
 import type {FailureDetails} from '../../domain/failure-details.js'
 import {fail, type Failure} from '../../domain/failure.js'
+import {taggedImage} from '../../domain/file/oci-reference.js'
 import {normalBoolean, splitPropertyString} from '../../domain/text/property-string.js'
 import {Secret} from '../../domain/text/secret.js'
 import type {ContainerSource} from '../../services/create/container-source.js'
@@ -39,6 +40,7 @@ const SHORT = ['vlan', 'mac', 'ip', 'gateway', 'ip6', 'gateway6', 'firewall'] as
 export function mergeContainerOptions(typed: ContainerOptions, file: ContainerOptions): ContainerOptions {
   return mergeOptions(typed, file, [
     {typed: SOURCES, file: SOURCES},
+    {typed: ['template'], file: ['pull']},
     {typed: ['nets'], file: SHORT},
     {typed: ['rootfs'], file: ['diskSize']},
   ])
@@ -52,7 +54,7 @@ export function containerRequest(
   options: ContainerOptions,
   environment: ContainerInputEnvironment,
 ): Result<ContainerCreateRequest, Failure> {
-  const {download = 'auto' as const, templateStorage} = options
+  const {download = 'auto' as const, pull, templateStorage} = options
   return guestRequest('lxc', options, environment).andThen((request) =>
     Result.combine([
       chooseSource(options, environment.machineClass),
@@ -66,7 +68,7 @@ export function containerRequest(
         nets: numberedNets(setup.nets),
         mounts: environment.hasExactMounts ? setup.mounts : setup.mounts.map(withBackupDefault),
       },
-      fetch: {download, ...(templateStorage !== undefined && {templateStorage})},
+      fetch: {download, ...defined({pull, templateStorage})},
     })),
   )
 }
@@ -91,7 +93,14 @@ function chooseSource(
           details: {field: 'linked'},
         })
       : ok(source)
-  if (oci !== undefined) return onlyGuests({kind: 'oci', reference: oci.replace(/^(?:docker|oci):(?:\/\/)?/, '')})
+  if (oci !== undefined) {
+    const {repository, tag} = taggedImage(oci.replace(/^(?:docker|oci):(?:\/\/)?/, ''))
+    return onlyGuests({kind: 'oci', reference: `${repository}:${tag}`})
+  }
+
+  if (options.pull === true) {
+    return fail('usage', '--pull needs --oci', {hint: 'Leave it out', details: {field: 'pull'}})
+  }
 
   const name = template ?? machineClass?.template
   if (name?.includes(':') === true) return onlyGuests({kind: 'volume', volume: name})

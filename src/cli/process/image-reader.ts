@@ -1,5 +1,6 @@
 import {createHash} from 'node:crypto'
 import {createReadStream, statSync} from 'node:fs'
+import type {IncomingMessage} from 'node:http'
 import os from 'node:os'
 import {err, ok, type Result} from 'neverthrow'
 import {bodyOf, request} from '../../config/network/http-request.js'
@@ -12,6 +13,8 @@ import {fromStream, type UploadSource} from './upload-source.js'
 const QCOW2_MAGIC = Buffer.from('514649fb', 'hex')
 const MAX_REDIRECTS = 10
 const IDLE_MS = 300_000
+/** A stored file is used if its server is silent for this long. */
+const SIZE_IDLE_MS = 15_000
 const REPORT_BYTES = 4 * 2 ** 20
 
 /** Carries a failure through streams, which can only throw. */
@@ -28,6 +31,12 @@ export const imageReader: ImageReader = {
       algorithm: 'sha256',
       value: await hashOf(createReadStream(image.location), 'sha256'),
     })),
+
+  size: (image) =>
+    reading(image, {}, async () => {
+      const {headers} = (await follow(image, {method: 'HEAD', idleMs: SIZE_IDLE_MS})).destroy()
+      return headers['content-length'] === undefined ? undefined : Number(headers['content-length'])
+    }),
 
   async format(image) {
     const unpacker = unpackerFor(image.compression)
@@ -95,25 +104,28 @@ async function publishedFile(image: PublishedImage, options: ImageReadOptions): 
   throw new StreamError(failure('no-capacity', `not enough space in ${os.tmpdir()} to download ${stem}`, {hint}))
 }
 
-async function* download({location, stem}: PublishedImage, options: ImageReadOptions): Chunks {
-  const broken = (error: unknown): never => {
-    const {code, message} = error as NodeJS.ErrnoException
-    throw new StreamError(failure('unreachable', `cannot download ${stem}: ${message || code}`))
+async function* download(image: PublishedImage, options: ImageReadOptions): Chunks {
+  const response = await follow(image, {idleMs: IDLE_MS, signal: options.signal})
+  const totalBytes = Number(response.headers['content-length'] ?? 0)
+  try {
+    yield* withProgress(await bodyOf(response), `download ${image.stem}`, totalBytes, options)
+  } catch (error) {
+    broken(image, error)
   }
+}
 
-  let url = new URL(location)
+function broken({stem}: PublishedImage, error: unknown): never {
+  const {code, message} = error as NodeJS.ErrnoException
+  throw new StreamError(failure('unreachable', `cannot download ${stem}: ${message || code}`))
+}
+
+/** Follows redirects up to the successful response. */
+async function follow(image: PublishedImage, options: Parameters<typeof request>[1]): Promise<IncomingMessage> {
+  let url = new URL(image.location)
   for (let hop = 0; hop <= MAX_REDIRECTS; hop++) {
-    const response = await request(url, {idleMs: IDLE_MS, signal: options.signal}).catch(broken)
+    const response = await request(url, options).catch((error: unknown) => broken(image, error))
     const {headers, statusCode: status} = response
-    if (status === 200) {
-      try {
-        yield* withProgress(await bodyOf(response), `download ${stem}`, Number(headers['content-length'] ?? 0), options)
-      } catch (error) {
-        broken(error)
-      }
-
-      return
-    }
+    if (status === 200) return response
 
     response.destroy()
     const target = headers.location

@@ -42,6 +42,8 @@ export interface ImageReadOptions {
 export interface ImageReader {
   /** The SHA-256 checksum of a local file. */
   digest(image: PublishedImage): Promise<Result<Checksum, Failure>>
+  /** The size in bytes that the web server reports for a URL; undefined if it names none. */
+  size(image: PublishedImage): Promise<Result<number | undefined, Failure>>
   /** Detects the format from the first unpacked bytes. */
   format(image: PublishedImage): Promise<Result<'qcow2' | 'raw', Failure>>
   /** Verifies the image, and returns its unpacked data. The caller must close it. */

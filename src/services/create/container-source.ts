@@ -4,21 +4,33 @@ import {wasSkipped} from '../../domain/cluster/stalled.js'
 import {defined} from '../../domain/defined.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {findAppliancesByNode} from '../../domain/file/appliance.js'
-import {ociFileName, readOciReference, requireTag} from '../../domain/file/oci-reference.js'
+import type {VolumeFile} from '../../domain/file/file.js'
+import {
+  LATEST,
+  newestFile,
+  ociFileName,
+  pulledFileName,
+  pulledFiles,
+  requireTag,
+  taggedImage,
+} from '../../domain/file/oci-reference.js'
+import {uncheckedWarning} from '../../domain/file/stored-download.js'
 import {findGuestsByName, type Guest} from '../../domain/guest.js'
 import {namelessHint} from '../../domain/guest/nameless.js'
+import {cached} from '../../domain/memoize.js'
 import type {ClusterNode} from '../../domain/node/node.js'
 import {choiceAmong, defaultFileStorage, type StorageChoice} from '../../domain/storage/choose.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
 import type {TaskReport} from '../../domain/task/task.js'
-import {homelab, joinProse, prose} from '../../domain/text/advice.js'
+import {homelab, joinProse, prose, type Prose} from '../../domain/text/advice.js'
 import {TemplateRepository} from '../../repositories/node/appliances.js'
 import {ReleaseGate} from '../access/release.js'
 import {FileTransfers} from '../file/arrival.js'
 import {VolumeFileService} from '../file/files.js'
 import {VolumeFinder} from '../file/find.js'
+import {OutdatedFiles} from '../file/outdated.js'
 import {storagesForContent, requireOci} from '../file/place.js'
-import type {WaitOptions} from '../operation/wait-options.js'
+import {isTaskStillRunning, type WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
 
 const SEE_TEMPLATES = prose`To list the templates on your storages: ${homelab`proxmox template files`}; to list downloadable templates: ${homelab`proxmox template available`}`
@@ -41,6 +53,8 @@ export interface FetchOptions {
   readonly download: 'auto' | boolean
   /** Storage for the download. */
   readonly templateStorage?: string
+  /** Pull an OCI image even if it is stored. That is the default for the tag `latest`. */
+  readonly pull?: boolean
 }
 
 /** Where to download a file to. */
@@ -58,6 +72,12 @@ export interface FoundSource {
   readonly volumeOn: (node: string) => string | undefined
   /** Where to download the file to on a node; absent if no download is needed. */
   readonly fetchTo?: (node: string) => Result<FetchTarget, string>
+  /** For an OCI image: its newest file on a node, also if it is pulled again. */
+  readonly storedOn?: (node: string) => VolumeFile | undefined
+  /** For an OCI image: the files that a pull on a node replaces. */
+  readonly outdatedOn?: (node: string) => readonly VolumeFile[]
+  /** Says why a stored file is used although it may be outdated. */
+  readonly reuseWarning?: (volume: string) => Prose
 }
 
 interface Fetched {
@@ -72,6 +92,8 @@ export class ContainerSourceService extends Service {
   private readonly templates = this.pve.repository(TemplateRepository)
   private readonly releases = this.pve.service(ReleaseGate)
   private readonly arrivals = this.pve.service(FileTransfers)
+  /** The containers of one command share the name of a pull, and so the pull itself. */
+  private readonly pulledNames = new Map<string, string>()
 
   /** Finds the requested template. Sends only GET requests. */
   find(
@@ -92,8 +114,32 @@ export class ContainerSourceService extends Service {
       : new ResultAsync(this.findAppliance(source, resources, node, options))
   }
 
-  /** Downloads the template to a node, unless it has it. */
-  async fetch(
+  /** Downloads the template to a node, unless it has it. If a pull fails, a stored file of the image is used. */
+  async fetch(found: FoundSource, node: string, options: WaitOptions): Promise<Result<Fetched, Failure>> {
+    const {outdatedOn, source, storedOn} = found
+    const fetched = await this.download(found, node, options)
+    if (source.kind !== 'oci') return fetched
+    if (fetched.isOk()) {
+      await this.pve.service(OutdatedFiles).delete('vztmpl', outdatedOn?.(node) ?? [], options)
+      return ok({...fetched.value, volume: await this.currentVolume(source.reference, fetched.value.volume, node)})
+    }
+
+    const stored = storedOn?.(node)
+    if (stored === undefined || isTaskStillRunning(fetched.error)) return fetched
+
+    options.onWarning?.(uncheckedWarning(stored, fetched.error.message))
+    return ok({volume: await this.currentVolume(source.reference, stored.volume, node)})
+  }
+
+  /** Another job may have replaced the file with a newer pull, for example while a batch is created. */
+  private async currentVolume(reference: string, volume: string, node: string): Promise<string> {
+    const [storage = ''] = volume.split(':')
+    const files = await this.arrivals.list('vztmpl', {node, storage, shared: false, nodes: [node]}).unwrapOr([])
+    if (files.some((file) => file.volume === volume)) return volume
+    return newestFile(taggedImage(reference), files)?.volume ?? volume
+  }
+
+  private async download(
     {fetchTo, source, volumeOn}: FoundSource,
     node: string,
     options: WaitOptions,
@@ -207,23 +253,43 @@ export class ContainerSourceService extends Service {
     node: string | undefined,
     options: FetchOptions,
   ): ResultAsync<FoundSource, Failure> {
-    const reference = readOciReference(`oci:${source.reference}`) ?? {repository: source.reference}
-    const {repository} = reference
+    const image = taggedImage(source.reference)
     const requested = node ?? resources.nodes.find(({status}) => status === 'online')?.node ?? ''
 
     return this.steps(async function* () {
       yield* requireOci(this.releases)
 
-      const tags = yield* this.templates.ociTags(requested, repository)
-      const tag = yield* requireTag(reference, tags)
-      const file = ociFileName({repository, tag})
-
       const {templates} = yield* this.listed(resources, node)
-      return ok<FoundSource>({
-        source,
-        volumeOn: (at) => templates.find((template) => template.file === file && template.on(at))?.volume,
-        fetchTo: (at) => fetchTarget(file, at, resources.storages, options),
-      })
+      const files = templates.map(({stored}) => stored)
+      const filesOn = (at: string) => templates.filter(({on}) => on(at)).map(({stored}) => stored)
+      const storedOn = (at: string) => newestFile(image, filesOn(at))
+      const reusing = {source, volumeOn: (at: string) => storedOn(at)?.volume}
+
+      const tags = await this.templates.ociTags(requested, image.repository)
+      if (tags.isErr()) {
+        const {kind, message} = tags.error
+        if (kind === 'interrupted' || newestFile(image, files) === undefined) return err(tags.error)
+        return ok<FoundSource>({...reusing, reuseWarning: (volume) => uncheckedWarning({volume}, message)})
+      }
+
+      yield* requireTag(image, tags.value)
+      if (options.pull !== true && image.tag !== LATEST) {
+        return ok<FoundSource>({
+          ...reusing,
+          fetchTo: (at) => fetchTarget(ociFileName(image), at, resources.storages, options),
+          reuseWarning: () => `reusing the stored image of ${source.reference}. If its tag has moved, add --pull`,
+        })
+      }
+
+      const name = cached(this.pulledNames, ociFileName(image), () => pulledFileName(image, this.clock.now(), files))
+      const fetchTo = (at: string) =>
+        fetchTarget(name, at, resources.storages, {...defined({templateStorage: storedOn(at)?.storage}), ...options})
+      const outdatedOn = (at: string) => {
+        const storage = fetchTo(at).unwrapOr(undefined)?.storage
+        return pulledFiles(image, filesOn(at)).filter((file) => file.storage === storage && file.name !== name)
+      }
+
+      return ok<FoundSource>({source, volumeOn: () => undefined, fetchTo, storedOn, outdatedOn})
     })
   }
 
@@ -231,9 +297,10 @@ export class ContainerSourceService extends Service {
   private listed(resources: ClusterResources, node: string | undefined) {
     return new ResultAsync(this.files.listIn('vztmpl', resources, {node})).map(({files, unread}) => ({
       skipped: unread.find(wasSkipped),
-      templates: files.map(({name, nodes, storage, volume}) => {
+      templates: files.map((stored) => {
+        const {name, nodes, storage, volume} = stored
         const suitable = storagesForContent('vztmpl', resources, {node, storage}).map((place) => place.node)
-        return {file: name, volume, on: (at: string) => nodes.includes(at) && suitable.includes(at)}
+        return {file: name, volume, stored, on: (at: string) => nodes.includes(at) && suitable.includes(at)}
       }),
     }))
   }

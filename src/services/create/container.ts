@@ -11,7 +11,8 @@ import {defined} from '../../domain/defined.js'
 import {findGuestsByName} from '../../domain/guest.js'
 import {namedNeeds} from '../../domain/placement/needs.js'
 import type {GuestKind, TemplateClone} from './kind.js'
-import {applicationSteps, findContainerFile} from './new-container.js'
+import {optionStep, remainingTags} from './late-tags.js'
+import {applicationOptions, findContainerFile} from './new-container.js'
 import type {ContainerCreateRequest} from './request.js'
 import {laterRootSteps} from './root-options.js'
 
@@ -38,7 +39,11 @@ export const CONTAINERS: GuestKind<ContainerCreateRequest> = {
   templateToClone,
   findFiles: findContainerFile,
   needsDefaultStorage: ({layers, setup}) => needsDefaultStorage({creation: creationOn(undefined, layers), setup}),
-  remainingSteps: ({setup}) => laterRootSteps(containerRootOptions(setup), applicationSteps(setup.options)),
+  remainingSteps: (request, {guest}) =>
+    laterRootSteps(
+      containerRootOptions(request.setup),
+      optionStep({...applicationOptions(request.setup.options), ...remainingTags(request, guest)}),
+    ),
   settings: ({setup}) => containerSettings(setup),
 }
 

@@ -31,7 +31,7 @@ import {cloneTask, createTask, type CreationTask} from './creation-task.js'
 import {GuestFinishService, hasSteps, type FinishStep, type FreshGuest, type Setup} from './finish.js'
 import {VmidPicker} from './free-vmid.js'
 import {findTemplateSource} from './from-template.js'
-import type {CreationSource, GuestKind, NumberedGuest, PlacedGuest} from './kind.js'
+import type {CreationSource, FetchedSource, GuestKind, NumberedGuest, PlacedGuest} from './kind.js'
 import {NameClaim} from './name-claim.js'
 import {nativeCommands} from './native.js'
 import {createdReport, laterSteps, previewGuest, type CreatedGuest, type GuestPreview} from './report.js'
@@ -231,14 +231,14 @@ export function cloneOrCreate(
   options: ApplyOptions,
 ): ResultAsync<PendingGuest, Failure> {
   const {firstVmid, nextNode} = guest
-  const task = prepareTask(pve, guest, options)
 
   const pending = removingOnFailure(pve, guest, options, async () => {
-    const downloads = (await guest.fetchSource?.(options)) ?? ok([])
-    if (downloads.isErr()) return err(withRepeatHint(downloads.error))
+    const fetched = (await guest.fetchSource?.(options)) ?? ok<FetchedSource>({steps: []})
+    if (fetched.isErr()) return err(withRepeatHint(fetched.error))
 
-    const started = await pve.service(NewGuestService).start(task, options)
-    return started.map((running) => ({guest, running, downloads: downloads.value}))
+    const ready = fetched.value.adapt?.(guest) ?? guest
+    const started = await pve.service(NewGuestService).start(prepareTask(pve, ready, options), options)
+    return started.map((running) => ({guest: ready, running, downloads: fetched.value.steps}))
   })
 
   return pending.orElse((failed) =>

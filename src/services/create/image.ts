@@ -1,14 +1,17 @@
 import {err, ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
+import type {VolumeFile} from '../../domain/file/file.js'
 import type {ImageRef} from '../../domain/file/image.js'
+import {chooseVersion, versionsOf} from '../../domain/file/stored-download.js'
 import {choiceAmong, defaultFileStorage, type StorageChoice} from '../../domain/storage/choose.js'
 import {enableContentHint} from '../../domain/storage/enable-content.js'
 import {holdsFiles, type NodeStorage} from '../../domain/storage/storage.js'
 import type {TaskReport} from '../../domain/task/task.js'
-import {formatSize} from '../../domain/text/size.js'
+import type {Prose} from '../../domain/text/advice.js'
 import {DownloadRepository} from '../../repositories/storage/files.js'
 import {FileTransfers} from '../file/arrival.js'
+import {OutdatedFiles} from '../file/outdated.js'
 import type {WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
 
@@ -19,10 +22,13 @@ export interface ImageFile {
   readonly node: string
   readonly storage: string
   readonly shared: boolean
+  readonly name: string
   readonly volume: string
   /** True if the file is already on the storage, so that it is not downloaded. */
   readonly present: boolean
-  readonly warning?: string
+  /** Older versions, which the download deletes. */
+  readonly outdated: readonly VolumeFile[]
+  readonly warning?: Prose | undefined
   readonly choice?: StorageChoice | undefined
 }
 
@@ -33,44 +39,31 @@ export class ImageService extends Service {
   private readonly arrivals = this.pve.service(FileTransfers)
   private readonly downloads = this.pve.repository(DownloadRepository)
 
-  /**
-   * Checks whether a node already has the file. If the name contains no checksum, the sizes are compared.
-   * Fails with `already-exists` if a different file has the same name.
-   */
+  /** Checks whether a node already has the file. If the name contains no checksum, the sizes are compared. */
   async find(
-    image: ImageUrl,
+    {checksum, file: plainName, url}: ImageUrl,
     node: string,
     {choice, shared, storage}: ImportStorage,
   ): Promise<Result<ImageFile, Failure>> {
-    const volume = `${storage}:import/${image.file}`
-    const place = {node, storage, shared, nodes: [node]}
-    const listed = await this.arrivals.findExisting({content: 'import', name: image.file, place})
+    const listed = await this.arrivals.list('import', {node, storage, shared, nodes: [node]})
     if (listed.isErr()) return err(listed.error)
 
-    const existing = listed.value
-    const file = {node, storage, shared, volume, choice, present: existing !== undefined}
-    if (existing === undefined || image.checksum !== undefined) return ok(file)
-
-    const size = (await this.downloads.facts(node, image.url)).map(({sizeBytes}) => sizeBytes).unwrapOr(undefined)
-    if (size === undefined || existing.sizeBytes === undefined) {
-      return ok({...file, warning: `${volume} is used without checking that it matches ${image.url}`})
+    const fileNamed = (name: string) => ({node, storage, shared, choice, name, volume: `${storage}:import/${name}`})
+    const stored = versionsOf(plainName, listed.value)
+    if (stored.length === 0 || checksum !== undefined) {
+      return ok({...fileNamed(plainName), present: stored.length > 0, outdated: []})
     }
 
-    if (size === existing.sizeBytes) return ok(file)
-    return fail(
-      'already-exists',
-      `${volume} differs from ${image.url}: ${formatSize(existing.sizeBytes)} instead of ${formatSize(size)}`,
-      {
-        hint: `Add --checksum, which gives the file its own name, or use the existing file with --image ${volume}`,
-        details: {volume, sizeBytes: existing.sizeBytes, urlSizeBytes: size},
-      },
-    )
+    const sizeBytes = (await this.downloads.facts(node, url)).unwrapOr(undefined)?.sizeBytes
+    const {current, name, warning} = chooseVersion({url, name: plainName, sizeBytes, isCompressed: false}, stored)
+    const present = current !== undefined
+    return ok({...fileNamed(name), present, outdated: present ? [] : stored, warning})
   }
 
   /** Downloads the file, unless it exists. */
   fetch(
-    {checksum, file: name, url}: ImageUrl,
-    {node, present, shared, storage, volume}: ImageFile,
+    {checksum, url}: ImageUrl,
+    {name, node, outdated, present, shared, storage, volume}: ImageFile,
     waitOptions: WaitOptions,
   ): ResultAsync<TaskReport | undefined, Failure> {
     if (present) return okAsync(undefined)
@@ -80,7 +73,10 @@ export class ImageService extends Service {
     const task = {type: 'download' as const, start: () => this.downloads.start(node, storage, download)}
     return this.arrivals
       .download({content: 'import', name, place: {node, storage, shared, nodes: [node]}, task}, waitOptions)
-      .map((file) => file.task)
+      .map(async (file) => {
+        await this.pve.service(OutdatedFiles).delete('import', outdated, waitOptions)
+        return file.task
+      })
   }
 }
 

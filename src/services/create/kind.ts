@@ -101,8 +101,8 @@ export interface PlacedGuest extends NamedGuest, GuestPlace {
   readonly memoryBytes: number
   /** Space that its new volumes need. */
   readonly storages: readonly VolumeSpaceNeed[]
-  /** Downloads the source if it is missing, or checks it again. Returns the steps that it took. */
-  readonly fetchSource?: (options: ApplyOptions) => Promise<Result<readonly FinishStep[], Failure>>
+  /** Downloads the source if it is missing, or checks it again. */
+  readonly fetchSource?: (options: ApplyOptions) => Promise<Result<FetchedSource, Failure>>
   /** The request that creates the guest. */
   readonly creation:
     | ({readonly kind: 'clone'} & CloneRequest)
@@ -128,6 +128,12 @@ export interface PlacedGuest extends NamedGuest, GuestPlace {
   readonly notes?: readonly string[]
   /** The equivalent commands of Proxmox VE's own tools, except the start. */
   readonly native: (vmid: number) => NativeLine[]
+}
+
+export interface FetchedSource {
+  readonly steps: readonly FinishStep[]
+  /** Changes the plan, if the guest may be made from another file than the planned one. */
+  readonly adapt?: (guest: NumberedGuest) => NumberedGuest
 }
 
 export interface NumberedGuest extends PlacedGuest {

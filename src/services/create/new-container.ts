@@ -16,12 +16,13 @@ import type {GuestOptions} from '../../domain/guest-config/options.js'
 import {pveshCommand, type NativeLine} from '../../domain/guest/native-command.js'
 import type {StorageNeed} from '../../domain/placement/new-guest.js'
 import {storageOrDefault, type DiskStorage} from '../../domain/storage/choose.js'
-import {homelab, inSequence, prose, type Prose} from '../../domain/text/advice.js'
+import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import type {Pve} from '../../repositories/pve.js'
+import {deletionSteps} from '../file/outdated.js'
 import {checkNode} from '../lookup/node.js'
 import {ContainerSourceService, type ContainerSource, type FoundSource} from './container-source.js'
-import type {SetupSteps} from './finish.js'
-import type {CreationSource, GuestSource, PlacedGuest} from './kind.js'
+import type {CreationSource, GuestSource, NumberedGuest, PlacedGuest} from './kind.js'
+import {optionStep, splitTags} from './late-tags.js'
 import {nativeOptions} from './native.js'
 import {placeNewGuest, withChoices} from './placement.js'
 import {memoryFor, type ContainerCreateRequest, type NamedGuest} from './request.js'
@@ -46,12 +47,11 @@ export function findContainerFile(
 }
 
 /**
- * The step that sets a new container's variables and command; empty if there are none. The creation task would replace
- * them with those of an OCI image, and any template file can be such an image.
+ * A new container's variables and command, which are set after its creation. The creation task would replace them with
+ * those of an OCI image, and any template file can be such an image.
  */
-export function applicationSteps({entrypoint, env}: GuestOptions): SetupSteps {
-  if (entrypoint === undefined && env === undefined) return {}
-  return {configure: () => ok(defined({entrypoint, env}))}
+export function applicationOptions({entrypoint, env}: GuestOptions): GuestOptions {
+  return defined({entrypoint, env})
 }
 
 function placeContainer(
@@ -87,8 +87,9 @@ function placeContainer(
       ...access.options,
     }
 
-    const {entrypoint, env, ...initial} = parameters
-    const later = defined({entrypoint, env})
+    const {entrypoint: _entrypoint, env: _env, ...withTags} = parameters
+    const {initial, late} = await splitTags(pve, withTags)
+    const later = {...applicationOptions(parameters), ...late}
     const {ostemplate: _, ...flags} = initial
 
     const isMissing = found.volumeOn(node) === undefined
@@ -100,7 +101,7 @@ function placeContainer(
 
     const warnings: Prose[] = [...place.warnings, ...access.warnings]
     if (source.kind === 'oci') {
-      if (!isMissing) warnings.push(storedImageWarning(source.reference, volume, node))
+      if (!isMissing && found.reuseWarning !== undefined) warnings.push(found.reuseWarning(volume))
       if ([setup.net, ...setup.nets].some((nic) => nic.get('ip6') === 'auto')) {
         warnings.push('a container from an OCI image cannot start with ip6=auto. Use dhcp or a static address')
       }
@@ -115,12 +116,15 @@ function placeContainer(
       source: reportSource(source, volume),
       fetchSource: async (options) => {
         const fetched = await pve.service(ContainerSourceService).fetch(found, node, options)
-        return fetched.map(({task}) => (task === undefined ? [] : [{step: 'fetch', task}]))
+        return fetched.map(({task, volume: ostemplate}) => ({
+          steps: task === undefined ? [] : [{step: 'fetch', task}],
+          adapt: (planned) => withTemplate(planned, reportSource(source, ostemplate), ostemplate),
+        }))
       },
       creation: {kind: 'create', parameters: initial},
-      setup: applicationSteps(later),
+      setup: optionStep(later),
       marker: {template: [], devices: []},
-      before: isMissing ? [`fetch ${volume}`] : [],
+      before: isMissing ? [`fetch ${volume}`, ...deletionSteps(found.outdatedOn?.(node))] : [],
       making: `create from ${volume}`,
       after: Object.keys(later).map((key) => `set ${key}`),
       parameters,
@@ -136,15 +140,10 @@ function placeContainer(
   })
 }
 
-/** Any tag can move to a newer image, and Proxmox VE neither compares digests nor pulls over an existing file. */
-function storedImageWarning(reference: string, volume: string, node: string): Prose {
-  const [storage = ''] = volume.split(':')
-  const image = `oci:${reference}`
-  const pull = inSequence(
-    homelab`proxmox template delete ${volume} --node ${node}`,
-    homelab`proxmox template download ${image} --node ${node} --storage ${storage}`,
-  )
-  return prose`reusing the stored image of ${reference}, which may be outdated. To pull it again for new containers: ${pull}`
+function withTemplate(guest: NumberedGuest, source: GuestSource, ostemplate: string): NumberedGuest {
+  const {creation} = guest
+  if (creation.kind !== 'create') return guest
+  return {...guest, source, creation: {...creation, parameters: {...creation.parameters, ostemplate}}}
 }
 
 /** The storages that the container would use on a node, or why it cannot run there. */

@@ -1,5 +1,6 @@
 import {ok, Result, safeTry, type ResultAsync} from 'neverthrow'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
+import {compact} from '../../domain/compact.js'
 import {cloudInitDefaults, NO_DEFAULTS, type AccessDefaults} from '../../domain/create/access-defaults.js'
 import {creationOn} from '../../domain/create/defaults.js'
 import {
@@ -31,11 +32,13 @@ import type {Pve} from '../../repositories/pve.js'
 import {compareReleases, ReleaseGate} from '../access/release.js'
 import {VolumeFileService} from '../file/files.js'
 import {VolumeFinder} from '../file/find.js'
+import {deletionSteps} from '../file/outdated.js'
 import {ImageResolver, type ImageOnNode, type ResolvedImage} from '../file/resolve-image.js'
 import type {ApplyOptions} from '../operation/plan.js'
 import type {FinishStep, SetupSteps} from './finish.js'
 import {importStorage, ImageService, type ImageFile, type ImageUrl} from './image.js'
 import type {CreationSource, GuestSource, PlacedGuest} from './kind.js'
+import {optionStep, splitTags} from './late-tags.js'
 import {nativeOptions, nativeResize} from './native.js'
 import {placeNewGuest, withChoices} from './placement.js'
 import {memoryFor, type NamedGuest, type VmCreateRequest, type VmSourceRequest} from './request.js'
@@ -174,13 +177,15 @@ function placeVm(
     const vm = {name, source: sourceOn(source, file), hardware, creation: defaults, cloudInit, storage, uuid, knowsCpu}
     const parameters = withDiskFormats(yield* newVmOptions(vm), resources.storages)
 
+    const {initial, late} = await splitTags(pve, parameters)
+
     const isImage = source.kind === 'image'
     const growth = imageGrowth(request, node)
     const skipsGrowth = request.detach === true && growth.allowsLargerDisk === true
     const diskBytes = skipsGrowth ? undefined : growth.diskBytes
 
     const warnings: Prose[] = [...place.warnings, ...access.warnings]
-    if (file?.warning !== undefined) warnings.push(file.warning)
+    warnings.push(...compact([file, ...images].map((stored) => stored?.warning)))
     if (skipsGrowth) {
       const resize = homelab`proxmox vm disk resize ${name} ${bootDisk(parameters) ?? 'DISK'} ${proxmoxSize(growth.diskBytes ?? 0)}`
       warnings.push(prose`with --no-wait, the disk keeps the size of the image. To grow it after the task: ${resize}`)
@@ -199,13 +204,17 @@ function placeVm(
       request,
       placement: withChoices(place.placement, [choice, file?.choice]),
       source: reportSource(source, file),
-      fetchSource: async (options) => fetchImages(pve, download, images, options),
-      creation: {kind: 'create', parameters},
-      setup: {expected, ...(!skipsGrowth && growth)},
+      fetchSource: async (options) => fetchImages(pve, download, images, options).map((steps) => ({steps})),
+      creation: {kind: 'create', parameters: initial},
+      setup: {expected, ...optionStep(late), ...(!skipsGrowth && growth)},
       marker: {template: [], devices: expected},
-      before: [...missing.map(({file: target, image}) => `download ${image.url} to ${target.volume}`), ...transfers],
+      before: [
+        ...missing.map(({file: target, image}) => `download ${image.url} to ${target.volume}`),
+        ...transfers,
+        ...[file, ...images].flatMap((stored) => deletionSteps(stored?.outdated)),
+      ],
       making: `create the VM ${describeSource(source)}`,
-      after: [],
+      after: Object.keys(late).map((key) => `set ${key}`),
       parameters: withoutIdentity(parameters, hardware),
       rootOptions: rootOptionsIn('qemu', parameters),
       warnings,
@@ -400,12 +409,12 @@ function describeSource(source: NewSource): string {
   return source.kind === 'empty' ? 'empty' : 'with a copy of the image as its disk'
 }
 
-function downloadLine({file: {node, storage}, image: {checksum, file, url}}: Download): NativeLine {
+function downloadLine({file: {name, node, storage}, image: {checksum, url}}: Download): NativeLine {
   return {
     node,
     command: pveshCommand('post', `/nodes/${node}/storage/${storage}/download-url`, {
       content: 'import',
-      filename: file,
+      filename: name,
       url,
       ...(checksum !== undefined && {'checksum-algorithm': checksum.algorithm, checksum: checksum.value}),
     }),

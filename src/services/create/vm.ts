@@ -14,6 +14,7 @@ import {checkConditionByStatus} from '../../domain/guest/wait-condition.js'
 import {namedNeeds} from '../../domain/placement/needs.js'
 import {ReleaseGate} from '../access/release.js'
 import type {GuestKind, TemplateClone} from './kind.js'
+import {optionStep, remainingTags} from './late-tags.js'
 import {findVmFiles, imageGrowth, sourceOn} from './new-vm.js'
 import type {VmCreateRequest} from './request.js'
 import {laterRootSteps} from './root-options.js'
@@ -50,7 +51,7 @@ export const VMS: GuestKind<VmCreateRequest> = {
   remainingSteps: (request, {guest, mark}) => ({
     expected: mark.devices,
     ...imageGrowth(request, guest.node),
-    ...laterRootSteps(rootOptionsIn('qemu', request.hardware.options)),
+    ...laterRootSteps(rootOptionsIn('qemu', request.hardware.options), optionStep(remainingTags(request, guest))),
   }),
   settings: ({cloudInit, hardware}) => vmSettings(hardware, cloudInit),
 }

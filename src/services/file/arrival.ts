@@ -60,6 +60,13 @@ export class FileTransfers extends Service {
     return places.find((_, index) => existing[index] !== undefined) ?? places[0]
   }
 
+  /** The files of one kind on the storage. */
+  list(content: FileContent, place: FilePlace): ResultAsync<VolumeFile[], Failure> {
+    return this.storages
+      .volumes(place.node, place.storage, {content}, NAMED)
+      .map((volumes) => volumes.map((volume) => fileFrom(volume, place)))
+  }
+
   /** The file with that name on the storage. */
   findExisting({content, name, place}: FileTransfer): ResultAsync<Volume | undefined, Failure> {
     const volume = volumeId(content, place, name)

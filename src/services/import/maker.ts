@@ -88,7 +88,7 @@ export class VmImportMaker extends Service {
       memoryBytes: memoryOf(request),
       storages: storages.needs,
       // Check the source again, because the confirmation prompt may have been open for a long time.
-      fetchSource: async () => (await this.checkSource(request, node)).map(() => []),
+      fetchSource: async () => (await this.checkSource(request, node)).map(() => ({steps: []})),
       creation: {kind: 'create', parameters},
       setup: {last},
       before: [],

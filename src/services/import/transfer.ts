@@ -4,6 +4,7 @@ import type {Failure} from '../../domain/failure.js'
 import {normalFileName} from '../../domain/file/file.js'
 import type {Checksum} from '../../domain/file/image.js'
 import {withSource} from '../../domain/file/source-name.js'
+import {versionOf} from '../../domain/file/stored-download.js'
 import type {ImportSource} from '../../domain/import/source.js'
 import type {StorageNeed} from '../../domain/placement/new-guest.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
@@ -76,7 +77,8 @@ export class OvaTransferService extends Service {
   ): Promise<Result<TransferPlan, Failure>> {
     const {imageStorage} = target
     const earlier = sources.find(
-      ({kind, name, storage}) => kind === 'ova' && name === ova.file && (imageStorage ?? storage) === storage,
+      ({kind, name, storage}) =>
+        kind === 'ova' && versionOf(ova.file, {name}) !== undefined && (imageStorage ?? storage) === storage,
     )
     const chosen: Result<string, Failure> =
       earlier === undefined ? this.chooseNode(ova.file, target, resources) : ok(earlier.nodes[0] ?? '')
@@ -103,23 +105,14 @@ export class OvaTransferService extends Service {
 
   private async planDownload(image: ImageUrl, storage: NodeStorage): Promise<Result<TransferPlan, Failure>> {
     const found = await this.images.find(image, storage.node, storage)
-    return found
-      .map((file) =>
-        makePlan<TransferPreview, TaskResult>({
-          preview: {action: file.present ? 'none' : 'download', volume: file.volume, node: file.node},
-          changes: !file.present,
-          warnings: file.warning === undefined ? [] : [file.warning],
-          apply: (options) => this.images.fetch(image, file, options).map((task) => (task === undefined ? {} : {task})),
-        }),
-      )
-      .mapErr((failed) =>
-        failed.kind === 'already-exists'
-          ? {
-              ...failed,
-              hint: 'Add --checksum, which gives the file its own name, or import the existing file by its volume ID',
-            }
-          : failed,
-      )
+    return found.map((file) =>
+      makePlan<TransferPreview, TaskResult>({
+        preview: {action: file.present ? 'none' : 'download', volume: file.volume, node: file.node},
+        changes: !file.present,
+        warnings: file.warning === undefined ? [] : [file.warning],
+        apply: (options) => this.images.fetch(image, file, options).map((task) => (task === undefined ? {} : {task})),
+      }),
+    )
   }
 
   private async planUpload(ova: HashedOva, {node, storage}: NodeStorage): Promise<Result<TransferPlan, Failure>> {

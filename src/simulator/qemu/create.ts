@@ -1,9 +1,10 @@
+import {isAtLeast} from '../../schema/release.js'
 import {checkBridgeAccess, checkPoolExists} from '../guest/access.js'
 import {withConfigLock} from '../guest/config-lock.js'
 import {checkVmidUnused, withOptions} from '../guest/guests.js'
 import {withNewIdentity} from '../guest/identity.js'
 import {moveToPool} from '../guest/references.js'
-import {uniqueTags} from '../guest/tags.js'
+import {checkTags, uniqueTags} from '../guest/tags.js'
 import type {Call} from '../kernel/call.js'
 import {die, errorText, permissionError, PveError} from '../kernel/pve-error.js'
 import {volumeKey, type GuestConfig} from '../kernel/state.js'
@@ -64,6 +65,9 @@ export async function createQemu(call: Call): Promise<string> {
 
   return call.startTask('qmcreate', vmid, async (task) => {
     try {
+      // The VM is not in its pool yet, so the privileges from there do not count.
+      if (isAtLeast(world.release, '9.2')) checkTags(call, vmid, '', String(options['tags'] ?? ''))
+
       await withConfigLock(world, {node, vmid}, {timeout: 1, task}, () =>
         build(task, {world, node, vmid, options, pool, defaultStorage}),
       )

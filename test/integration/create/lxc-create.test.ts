@@ -217,10 +217,9 @@ for (const pveVersion of RELEASES) {
         return
       }
 
-      const untagged = await create('web', '--oci', 'docker.io/library/nginx', ...ON_LVM)
-      expect(untagged.exitCode).to.equal(2)
-      expect(untagged.result.error.details.tags).to.include('1.27')
-      expect((await create('web', '--oci', 'docker.io/library/nginx:0.1', ...ON_LVM)).exitCode).to.equal(5)
+      const unknownTag = await create('web', '--oci', 'docker.io/library/nginx:0.1', ...ON_LVM)
+      expect(unknownTag.exitCode).to.equal(5)
+      expect(unknownTag.result.error.details.tags).to.include('1.27')
       const {exitCode, result} = await create(...image)
       expect(exitCode).to.equal(0)
       expect(result.source).to.deep.equal({
@@ -233,11 +232,7 @@ for (const pveVersion of RELEASES) {
       expect(second).not.to.have.property('steps')
       const [reused, slaac] = second.warnings
       expect(slaac).to.contain('cannot start with ip6=auto')
-
-      const commands: string[] = reused.split('new containers: ')[1].split(' && ')
-      for (const command of commands) await cluster.run(command.split(' ').slice(1), {env: {HOMELAB_YES: '1'}})
-
-      expect(cluster.requests.filter(({path}) => path.endsWith('/oci-registry-pull'))).to.have.length(2)
+      expect(reused).to.contain('add --pull')
     })
   })
 }

@@ -153,9 +153,9 @@ for (const pveVersion of RELEASES) {
       const elsewhere = `http://127.0.0.1:${(other.address() as AddressInfo).port}/debian-12.qcow2`
       await homelab.json(`vm create d --image ${elsewhere} --node pve3`)
       body = 'a newer version'
-      const refused = await homelab.json(`vm create e --image ${elsewhere} --node pve3`, {exitCode: 6})
+      const newer = await homelab.json(`vm create e --image ${elsewhere} --node pve3`)
       other.close()
-      expect(refused.error.code).to.equal('already-exists')
+      expect(newer.source.downloaded).to.equal(true)
     })
 
     it('leaves nothing behind if the checksum differs', async () => {

@@ -26,7 +26,7 @@ describe('images as they are published', () => {
     body = gzipSync(RAW)
     requests = 0
     web = http.createServer((request, response) => {
-      requests++
+      if (request.method === 'GET') requests++
       if (request.url?.startsWith('/latest/') === true) response.writeHead(302, {location: '/file'}).end()
       else response.writeHead(200, {'content-length': body.length}).end(body)
     })
@@ -81,7 +81,7 @@ describe('images as they are published', () => {
       expect(transfers()).to.deep.equal([])
       await create(`wrt ${image} --count 2`)
       requests = 0
-      expect((await create(`spare ${image}`)).source.volume).to.match(/:import\/openwrt-url-\w+\.raw$/)
+      expect((await create(`spare ${image}`)).source.volume).to.match(/:import\/openwrt-\d+-url-\w+\.raw$/)
       expect(requests).to.equal(0)
       expect(transfers()).to.deep.equal(['upload'])
     })
@@ -93,7 +93,7 @@ describe('images as they are published', () => {
       const {config} = await homelab.json('vm show pc')
       expect(config.ide2).to.contain(installer)
       expect(config.ide0).to.contain('answers-sha256-')
-      expect(config.sata5).to.contain('virtio-win-url-')
+      expect(config.sata5).to.match(/virtio-win-\d+-url-/)
       expect(config.scsi0).to.contain('size=64G')
       expect(transfers()).to.deep.equal(['upload', 'download-url'])
       const changed = await create(`pc2 --iso ${local('answers.iso', 'other')}`)

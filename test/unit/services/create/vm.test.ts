@@ -142,7 +142,7 @@ describe('creating VMs', () => {
     downloads.facts.callsFake(() => errAsync(failure('unexpected', 'the web is down')))
     const made = expectOk(await create(fromUrl))
     expect(made.source).to.include({downloaded: false})
-    expect(made.warnings?.[0]).to.contain('without checking')
+    expect(made.warnings?.[0]).to.contain('may be outdated')
     sinon.assert.notCalled(downloads.start)
   })
 

@@ -136,7 +136,7 @@ const TOPICS = [
     'audit',
     'backup-test',
   ],
-  ...['resource', 'history', 'migration', 'overview', 'top', 'doctor', 'completion', 'context', 'simulator'],
+  ...['resource', 'role', 'history', 'migration', 'overview', 'top', 'doctor', 'completion', 'context', 'simulator'],
 ]
 
 /** The folders of the autopilot. A file may import its own folder and earlier ones. */

@@ -26,7 +26,8 @@ jobs:
       - run: npm install --global ./homelab-*.tgz
       - run: sh test-vm.sh
         env:
-          VM_POOL: ci # create it once: homelab proxmox pool create ci
+          VM_POOL: ci # the token is limited to this pool
+          BACKUP_STORAGE: nas # and to this storage for backups
           HOMELAB_ENDPOINTS: https://pve1.lan:8006,https://pve2.lan:8006
           HOMELAB_FINGERPRINT: ${{ vars.PVE_FINGERPRINTS }}
           HOMELAB_TOKEN_ID: ci@pve!runner

@@ -1,4 +1,9 @@
-import {parseCommandLine, unknownFlag, type ParsedCommandLine} from '../../domain/access/command-line.js'
+import {
+  givenArguments,
+  parseCommandLine,
+  unknownFlag,
+  type ParsedCommandLine,
+} from '../../domain/access/command-line.js'
 import type {Grantee} from '../../domain/access/grant-commands.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {splitCommand} from '../../domain/text/split-command.js'
@@ -15,21 +20,20 @@ export abstract class PrivilegeCommand<R extends object> extends BaseCommand<R> 
       this.fail('usage', `unknown command "${typed}"`, {
         hint: prose`put each command in quotes, e.g. ${homelab`auth role ${['vm create', 'backup run']}`}`,
       })
-    await this.rejectUnknownFlag(line)
+    // The built manifest has no flags, so the command is loaded.
+    const {args, baseFlags, flags, strict} = await this.config
+      .findCommand(line.command.replaceAll(' ', ':'), {must: true})
+      .load()
+    const known = {json: {type: 'boolean'}, yes: {type: 'boolean', char: 'y'}, ...baseFlags, ...flags}
+    this.rejectUnknownFlag(line.command, unknownFlag(line.args, known))
+
+    const given = givenArguments(line, known, strict === false && Object.keys(args).length === 1)
     const {environment, runtime} = this
-    return this.unwrap(withNewGuests(line, {context: await this.settings(), environment, runtime}))
+    return this.unwrap(withNewGuests({...line, given}, {context: await this.settings(), environment, runtime}))
   }
 
   /** A mistyped flag would otherwise give a role that lacks the flag's privileges. */
-  private async rejectUnknownFlag({args, command}: ParsedCommandLine): Promise<void> {
-    // The built manifest has no flags, so the command is loaded.
-    const {baseFlags, flags} = await this.config.findCommand(command.replaceAll(' ', ':'), {must: true}).load()
-    const unknown = unknownFlag(args, {
-      json: {type: 'boolean'},
-      yes: {type: 'boolean', char: 'y'},
-      ...baseFlags,
-      ...flags,
-    })
+  private rejectUnknownFlag(command: string, unknown: string | undefined): void {
     if (unknown === undefined) return
 
     this.fail('usage', `unknown flag ${unknown} for "${command}"`, {

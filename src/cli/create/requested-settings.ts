@@ -2,7 +2,7 @@ import {okAsync, ResultAsync} from 'neverthrow'
 import type {ZodMiniType} from 'zod/mini'
 import type {ContextSettings, MachineClass} from '../../config/configuration.js'
 import type {AppEnvironment} from '../../config/locations.js'
-import type {NewGuestSettings} from '../../domain/access/command-line.js'
+import {splitArguments, type NewGuestSettings} from '../../domain/access/command-line.js'
 import {failAsync, type Failure} from '../../domain/failure.js'
 import type {GuestType} from '../../domain/guest.js'
 import type {Runtime} from '../process/runtime.js'
@@ -36,6 +36,8 @@ const GRAMMARS: Readonly<Record<GuestType, Grammar>> = {
   qemu: {flags: vmFlags, options: {...vmOptions, ...cloudInitKeys}, schema: vmSpec},
   lxc: {flags: containerFlags, options: {...containerOptions, ...keyOption}, schema: containerSpec},
 }
+/** These need no privileges, but their values must not be taken for a template. */
+const GLOBAL_OPTIONS = {context: {type: 'option', char: 'c'}, output: {type: 'option', char: 'o'}, jq: {type: 'option'}}
 const SOURCES = new Set(['template', 'iso', 'image', 'empty', 'oci'])
 
 /**
@@ -56,7 +58,10 @@ export function requestedSettings(
   const specs: ResultAsync<readonly Fields[], Failure> =
     file === undefined ? okAsync([{}]) : readGuestSpecs(file, grammar.schema, runtime).map(({values}) => values)
   const isAboutGuest = ([flag]: Setting): boolean => flag === 'wait-for' || !Object.hasOwn(creationFlags, flag)
-  const defaults = [context.defaults, ...Object.values(context.nodes)].flatMap((layer) => settingsOfLayer(layer))
+  const defaults = [context.defaults, ...Object.values(context.nodes)]
+    .flatMap((layer) => settingsOfLayer(layer))
+    // The machine that uses the role may have no default pool, and most commands ignore it.
+    .filter(([flag]) => flag !== 'pool')
   return specs.andThen((all) =>
     ResultAsync.combine(
       all.map((spec) => {
@@ -85,27 +90,18 @@ function findValue(settings: readonly Setting[], name: string): string | undefin
 }
 
 function parseArguments(args: readonly string[], {flags}: Grammar): Setting[] {
-  const settings: Setting[] = []
-  const positional: string[] = []
-  const words = args.flatMap((word) => /^(--[\w-]+(?==)|-f)=?(.+)$/s.exec(word)?.slice(1) ?? [word])
-  for (let index = 0; index < words.length; index++) {
-    const word = words[index] ?? ''
-    if (!word.startsWith('-')) {
-      positional.push(word)
-      continue
-    }
-
-    const typed = word === '-f' ? 'file' : word.replace(/^--(?:no-)?/, '')
-    const found = Object.entries(flags).find(([name, {aliases = []}]) => name === typed || aliases.includes(typed))
-    // Global flags need no privileges. Those that take a value are followed by it.
-    const takesValue = found === undefined ? /^(?:-[co]|context|output|jq)$/.test(typed) : found[1].type === 'option'
-    const next = words[index + 1] ?? '--'
-    const value = takesValue && !word.startsWith('--no-') && !/^-./.test(next) ? (words[++index] ?? '') : ''
-    if (found === undefined || word === '--no-download' || word === '--no-ssh-key') continue
-
-    const [key = '', ...rest] = value.split('=')
-    settings.push(found[0] === 'set' ? [key, rest.join('=')] : [found[0], value])
-  }
+  const {flags: given, positional} = splitArguments(args, {...GLOBAL_OPTIONS, ...flags})
+  const settings = given
+    .filter(([flag]) => flag !== 'no-download' && flag !== 'no-ssh-key')
+    .map(([flag, value]): Setting => [
+      Object.hasOwn(flags, flag.replace(/^no-/, '')) ? flag.replace(/^no-/, '') : flag,
+      value,
+    ])
+    .filter(([flag]) => Object.hasOwn(flags, flag))
+    .map(([flag, value]): Setting => {
+      const [key = '', ...rest] = value.split('=')
+      return flag === 'set' ? [key, rest.join('=')] : [flag, value]
+    })
 
   const [, template] = positional
   return template === undefined ? settings : [['template', template], ...settings]
@@ -129,11 +125,24 @@ function settingsOfLayer({
   image,
   memoryBytes,
   node,
+  pool,
+  storage,
   tags,
   template,
 }: MachineClass): Setting[] {
   return toSettings(
-    Object.entries({bridge, cores, image, node, template, 'disk-size': diskBytes, memory: memoryBytes, tag: tags}),
+    Object.entries({
+      bridge,
+      cores,
+      image,
+      node,
+      pool,
+      storage,
+      template,
+      'disk-size': diskBytes,
+      memory: memoryBytes,
+      tag: tags,
+    }),
   )
 }
 

@@ -1,7 +1,9 @@
 import {Args, Flags} from '@oclif/core'
 import {PrivilegeCommand} from '../../cli/access/privilege-command.js'
 import {EXIT_CODES} from '../../domain/failure.js'
+import {namedPools} from '../../domain/role/pool-scope.js'
 import {CommandAccess, type CheckedPrivilege} from '../../services/access/command-access.js'
+import {PoolRole} from '../../services/role/pool-role.js'
 
 interface Checked {
   readonly command: string
@@ -13,7 +15,7 @@ export default class AuthCheck extends PrivilegeCommand<Checked> {
   static override summary = 'Check whether you have permission to run a command.'
   static override description = [
     'Compares your privileges with those that a command needs, without running it. Exits with code 10 if one is missing.',
-    'If the command names a guest, your permissions on that guest are checked. Otherwise, the check covers all guests.',
+    'If the command names a guest, your permissions on that guest are checked. If it names a pool, permissions on that pool are enough. Otherwise, the check covers all guests.',
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> vm start web',
@@ -40,7 +42,13 @@ export default class AuthCheck extends PrivilegeCommand<Checked> {
   override async run(): Promise<Checked> {
     const {argv, flags} = await this.parse(AuthCheck)
     const line = await this.commandLine((argv as string[]).join(' '))
-    const privileges = await this.unwrap((await this.use(CommandAccess)).check(line, flags.path ?? []))
+    const access = await this.use(CommandAccess)
+    let privileges = await this.unwrap(access.check(line, flags.path ?? []))
+    if (privileges.some(({granted}) => !granted) && flags.path === undefined && namedPools([line]).length > 0) {
+      const inPool = (await this.use(PoolRole)).needed([line]).andThen((role) => access.checkEach(role.privileges))
+      privileges = await inPool.unwrapOr(privileges)
+    }
+
     const allowed = privileges.every(({granted}) => granted)
     if (!allowed) this.endWith(EXIT_CODES['check-failed'])
     return this.present<Checked, CheckedPrivilege>(

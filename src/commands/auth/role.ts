@@ -2,10 +2,12 @@ import {Args} from '@oclif/core'
 import {PrivilegeCommand} from '../../cli/access/privilege-command.js'
 import {textFlag} from '../../cli/flags.js'
 import type {PathPrivileges} from '../../domain/access/command-privileges.js'
-import {grantCommands} from '../../domain/access/grant-commands.js'
+import {grantCommands, separateGrantCommands} from '../../domain/access/grant-commands.js'
 import {DEFAULT_SEED_STORAGE, usesSeed} from '../../domain/access/seed-privileges.js'
+import {fitsInPool, namedPools} from '../../domain/role/pool-scope.js'
 import {homelab, joinProse, prose, type Prose} from '../../domain/text/advice.js'
 import {CommandAccess} from '../../services/access/command-access.js'
+import {PoolRole} from '../../services/role/pool-role.js'
 
 interface SmallestRole {
   readonly privileges: readonly PathPrivileges[]
@@ -18,12 +20,14 @@ export default class AuthRole extends PrivilegeCommand<SmallestRole> {
   static override description = [
     'Prints the privileges that the given commands need. The output includes the commands that create and grant a role with the required privileges. Nothing on the cluster is changed.',
     'Write each command with the flags that you plan to use, because some flags need extra privileges. For `vm create` and `lxc create`, the required privileges also depend on the guest file (-f), the machine class and your configured defaults.',
+    'If a command names a pool, with --pool or -l pool=NAME, the role is granted only on that pool, and on the templates, storages and bridges that the commands need. An existing guest that you name gets its own grant. Without a pool, the role reaches every guest.',
     '"vm create" covers cloning an existing template. To allow building templates or passing user data, add "template build" or "vm create --user-data".',
     'Grant the role to a dedicated user or API token. In Proxmox VE, a role granted on a path overrides the roles inherited from parent paths.',
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> "vm create" "backup run"',
     `<%= config.bin %> <%= command.id %> "vm create --start" --name ci --token 'automation@pve!ci'`,
+    '<%= config.bin %> <%= command.id %> "vm create job debian-12 --pool ci" "vm delete -l pool=ci" --user ci@pve',
     '<%= config.bin %> <%= command.id %> "vm create -f web.yaml --start"',
     '<%= config.bin %> <%= command.id %> "vm create --user-data" "template build" --seed-storage seeds',
     `<%= config.bin %> <%= command.id %> "vm start" --jq '.commands[]'`,
@@ -63,13 +67,28 @@ export default class AuthRole extends PrivilegeCommand<SmallestRole> {
       })
     }
 
-    const privileges = await this.unwrap((await this.use(CommandAccess)).needed(lines, seedStorage))
+    const hasPool = namedPools(lines).length > 0
+    const {privileges, warnings} = hasPool
+      ? await this.unwrap((await this.use(PoolRole)).needed(lines, seedStorage))
+      : {privileges: await this.unwrap((await this.use(CommandAccess)).needed(lines, seedStorage)), warnings: []}
     const grantee = await this.grantee(flags)
     const isOwnLogin = (flags.user ?? flags.token ?? flags.group) === undefined
     const hints = isOwnLogin ? this.hints.forGrants : this.hints
-    const commands = grantCommands(privileges, flags.name ?? 'homelab', grantee).map((line) => hints.adapt(line))
+    const commandsFor = hasPool ? separateGrantCommands : grantCommands
+    const commands = commandsFor(privileges, flags.name ?? 'homelab', grantee).map((line) => hints.adapt(line))
     if (grantee.kind === 'token') {
       this.note('a token without privilege separation has the permissions of its user: grant the role with --user')
+    }
+
+    for (const warning of warnings) await this.warning(warning)
+
+    if (privileges.some(({path}) => path === '/vms')) {
+      const unlimited = lines.filter((line) => !fitsInPool(line)).map(({command}) => `"${command}"`)
+      await this.warning(
+        hasPool
+          ? `this role reaches every guest, because of ${unlimited.join(', ')}`
+          : 'this role reaches every guest. To limit it to a pool, name one with --pool or -l pool=NAME in a command',
+      )
     }
 
     if (privileges.some((need) => need.path === '/' && need.privileges.includes('Sys.Modify'))) {

@@ -13,6 +13,17 @@ export interface ParsedCommandLine {
   readonly args: readonly string[]
   /** For `vm create` and `lxc create`: the settings of each guest, including those from its file and the configuration. */
   readonly newGuests?: readonly NewGuestSettings[]
+  /** The arguments by their meaning. Only set where the command's definition was loaded. */
+  readonly given?: GivenArguments
+}
+
+interface GivenArguments {
+  /** Pairs of a long flag without dashes and its value. */
+  readonly flags: NewGuestSettings
+  /** The names or VMIDs of the guests that the command acts on or copies. */
+  readonly guests: readonly string[]
+  /** The name of the guest that the command creates. */
+  readonly newName: string | undefined
 }
 
 /** Pairs of a flag without dashes and its value, e.g. `['cores', '4']`. The value is empty if it is unknown. */
@@ -71,4 +82,56 @@ export function unknownFlag(args: readonly string[], flags: Readonly<Record<stri
   ])
   const typed = compact(args.map((word) => /^(?:--[^\s=]+(?==|$)|-[a-z](?=\S*$))/i.exec(word)?.[0]))
   return typed.find((flag) => !spellings.includes(flag))
+}
+
+/** Separates flags and their values from the other arguments. A missing value is empty, and `--no-x` is the flag `no-x`. */
+export function splitArguments(
+  args: readonly string[],
+  known: Readonly<Record<string, KnownFlag>>,
+): {readonly flags: NewGuestSettings; readonly positional: readonly string[]} {
+  const flags: [string, string][] = []
+  const positional: string[] = []
+  const words = args.flatMap((word) => /^(--[\w-]+(?==)|-[fl])=?(.+)$/s.exec(word)?.slice(1) ?? [word])
+  for (let index = 0; index < words.length; index++) {
+    const word = words[index] ?? ''
+    if (!word.startsWith('-')) {
+      positional.push(word)
+      continue
+    }
+
+    const typed = word.replace(/^--?/, '')
+    const [name = typed, flag] =
+      Object.entries(known).find(([long, {aliases = [], char}]) => [long, char, ...aliases].includes(typed)) ?? []
+    const hasValue = flag?.type === 'option' && !/^-./.test(words[index + 1] ?? '--')
+    flags.push([name, hasValue ? (words[++index] ?? '') : ''])
+  }
+
+  return {flags, positional}
+}
+
+/** @param isVariadic true if the command's only argument takes several words */
+export function givenArguments(
+  {args, command}: ParsedCommandLine,
+  known: Readonly<Record<string, KnownFlag>>,
+  isVariadic: boolean,
+): GivenArguments {
+  const {flags, positional} = splitArguments(args, known)
+  const [first, second] = positional
+  if (/ (?:vm|lxc) create$/.test(command)) return {flags, guests: [], newName: first}
+
+  const valueOf = (name: string) => flags.find(([flag]) => flag === name)?.[1]
+  const newName = command.endsWith(' clone') ? second : valueOf('as')
+  if (valueOf('selector') !== undefined || command.startsWith('proxmox task ')) return {flags, guests: [], newName}
+
+  // The last word names the snapshot.
+  const hasSnapshot = /snapshot (?:create|delete|rollback)$/.test(command) && second !== undefined
+  const takesSeveral = isVariadic && !/ (?:exec|ssh|tag \w+)$/.test(command)
+  const words = hasSnapshot ? positional.slice(0, -1) : positional.slice(0, takesSeveral ? undefined : 1)
+  return {flags, guests: words.map((word) => word.replace(/@.*/, '')), newName}
+}
+
+const CREATES_GUEST = /^(?:(?:autopilot|proxmox backup) restore|proxmox (?:vm|lxc) (?:clone|create|import))$/
+
+export function createsGuest({command, options}: ParsedCommandLine): boolean {
+  return CREATES_GUEST.test(command) && !options.includes('--in-place')
 }

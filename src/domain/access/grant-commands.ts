@@ -1,3 +1,4 @@
+import {compact} from '../compact.js'
 import {dictionary} from '../dictionary.js'
 import {homelab, inSequence, type Advice} from '../text/advice.js'
 import {byPath, type PathPrivileges} from './command-privileges.js'
@@ -32,6 +33,27 @@ export function grantCommands(needed: readonly PathPrivileges[], role: string, g
     roleCommands([{path, privileges: [...inherited, ...privileges]}], `${role}-${path.split('/')[2]}`, grantee),
   )
   return [...roleCommands(general, role, grantee), ...storageCommands]
+}
+
+/**
+ * Like `grantCommands`, but no path gets the privileges of another. The first pool gets the role with the given name,
+ * and the other roles are named after their paths, e.g. `ci-storage`.
+ */
+export function separateGrantCommands(needed: readonly PathPrivileges[], role: string, grantee: Grantee): Advice[] {
+  const withInherited = needed.map(({path}) => {
+    // A role on a path replaces the inherited ones.
+    const above = needed.filter((other) => other.path === '/' || `${path}/`.startsWith(`${other.path}/`))
+    const privileges = above.flatMap((other) => other.privileges).filter((privilege) => countsOn(path, privilege))
+    return {path, kind: path.split('/')[1] || 'root', privileges: [...new Set(privileges)].toSorted()}
+  })
+
+  const roles = [...Map.groupBy(withInherited, ({kind, privileges}) => `${kind} ${privileges.join(',')}`).values()]
+  return roles.flatMap((paths, index) => {
+    const {kind, privileges} = paths[0]!
+    const number = roles.slice(0, index + 1).filter(([other]) => other?.kind === kind).length
+    const name = compact([role, kind !== 'pool' && kind, number > 1 && number]).join('-')
+    return [createRole(name, privileges), ...paths.map(({path}) => grantRole(path, name, grantee))]
+  })
 }
 
 function roleCommands(needed: readonly PathPrivileges[], role: string, grantee: Grantee): readonly Advice[] {

@@ -1,6 +1,6 @@
 import {ok, Result, ResultAsync} from 'neverthrow'
 import {backupGrants} from '../../domain/access/backup-privileges.js'
-import type {ParsedCommandLine} from '../../domain/access/command-line.js'
+import {createsGuest, type ParsedCommandLine} from '../../domain/access/command-line.js'
 import {
   byPath,
   grantsFor,
@@ -29,29 +29,24 @@ export interface CheckedPrivilege {
   readonly granted: boolean
 }
 
-const CREATES_GUEST: ReadonlySet<string> = new Set([
-  'autopilot restore',
-  'proxmox backup restore',
-  'proxmox lxc clone',
-  'proxmox lxc create',
-  'proxmox vm clone',
-  'proxmox vm create',
-])
-
 /** Determines which privileges a login needs for a command. */
 export class CommandAccess extends Service {
   private readonly access = this.pve.repository(AccessRepository)
 
   /** The smallest set of privileges that is enough for all of these commands. */
-  needed(
+  needed(lines: readonly ParsedCommandLine[], seedStorage?: string): ResultAsync<readonly PathPrivileges[], Failure> {
+    return this.grantsByLine(lines, seedStorage).map((grants) => byPath(grants.flat()))
+  }
+
+  /** The privileges of each command, e.g. `/vms VM.Audit`. */
+  grantsByLine(
     lines: readonly ParsedCommandLine[],
     seedStorage = DEFAULT_SEED_STORAGE,
-  ): ResultAsync<readonly PathPrivileges[], Failure> {
+  ): ResultAsync<(readonly string[])[], Failure> {
     return this.pve
       .service(ReleaseGate)
       .release()
       .andThen((release) => Result.combine(lines.map((line) => commandGrants(line, release, seedStorage))))
-      .map((grants) => byPath(grants.flat()))
   }
 
   /**
@@ -71,15 +66,18 @@ export class CommandAccess extends Service {
         )
       })
 
-      const checked = yield* ResultAsync.combine(
-        byPath(placed).map(({path, privileges}) =>
-          this.held(path).map((held) =>
-            privileges.map((privilege) => ({privilege, path, granted: held.includes(privilege)})),
-          ),
-        ),
-      )
-      return ok(checked.flat())
+      return this.checkEach(byPath(placed))
     })
+  }
+
+  /** Checks whether this login has these privileges on exactly these paths. */
+  checkEach(needed: readonly PathPrivileges[]): ResultAsync<readonly CheckedPrivilege[], Failure> {
+    const checked = needed.map(({path, privileges}) =>
+      this.held(path).map((held) =>
+        privileges.map((privilege) => ({privilege, path, granted: held.includes(privilege)})),
+      ),
+    )
+    return ResultAsync.combine(checked).map((all) => all.flat())
   }
 
   /**
@@ -198,9 +196,8 @@ export function grantsByRule(line: ParsedCommandLine, release: string): readonly
  * True if the privilege applies to the guest that the command creates. The guests on the command line are then only its
  * source.
  */
-function isForNewGuest({command, options}: ParsedCommandLine, privilege: string): boolean {
-  if (options.includes('--in-place')) return false
-  return CREATES_GUEST.has(command) && privilege !== 'VM.Clone'
+function isForNewGuest(line: ParsedCommandLine, privilege: string): boolean {
+  return createsGuest(line) && privilege !== 'VM.Clone'
 }
 
 /**

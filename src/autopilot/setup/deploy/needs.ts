@@ -2,6 +2,7 @@ import {compact} from '../../../domain/compact.js'
 import {readDisk} from '../../../domain/device/disks.js'
 import {isDiskKey} from '../../../domain/guest-config/keys.js'
 import type {GuestType} from '../../../domain/guest.js'
+import {bridgePath} from '../../../domain/role/pool-scope.js'
 import {sftpServer} from '../../../domain/shell/ssh-address.js'
 import {parsePropertyString} from '../../../domain/text/property-string.js'
 import {remoteHost, type RemoteHost} from '../../core/programs/remote-host.js'
@@ -346,7 +347,7 @@ function resourceGrants(
     if (mapping !== undefined) return [[`/mapping/${key.startsWith('usb') ? 'usb' : 'pci'}/${mapping}`, 'Mapping.Use']]
     if (bridge === undefined) return []
 
-    const path = `/sdn/zones/${zones.get(bridge) ?? 'localnetwork'}/${bridge}`
+    const path = bridgePath(bridge, zones)
     const use = [tag === undefined || trunks !== undefined ? path : `${path}/${tag}`, 'SDN.Use'] as const
     // If the bridge is a VNet in an SDN zone, also require the SDN.Audit privilege. Without it, the autopilot cannot
     // check its own privileges on the VNet.

@@ -11,7 +11,7 @@ import type {Pve} from '../../../repositories/pve.js'
 import {ReleaseGate} from '../../../services/access/release.js'
 import {settingsNeedingRoot} from '../../../services/backup/restore-route.js'
 import {fanOut} from '../../../services/operation/fan-out.js'
-import {Readers} from '../../../services/resource/read.js'
+import {PoolRole} from '../../../services/role/pool-role.js'
 import type {AutopilotSettings, ServiceSettings} from '../../core/settings/settings.js'
 import {isInCluster, targetsOf} from '../../core/settings/target.js'
 import {backupStorage} from '../../destinations/proxmox/storage-choice.js'
@@ -103,13 +103,7 @@ export function readNeeds(
     const followsJobs = (await backupStorage(reads, settings.backup, undefined)).isErr()
     const jobStorages = followsJobs ? compact(jobs.map(({storage}) => storage)) : []
     const defaultStorages = settings.guests === undefined ? [] : [...(await storagesOf(future)), ...jobStorages]
-    // Listing VNets may fail, because SDN is an optional package in Proxmox VE 7.
-    const vnets = await pve
-      .service(Readers)
-      .open()
-      .andThen((reader) => reader.rows('/cluster/sdn/vnets'))
-      .unwrapOr([])
-    const zones = new Map(vnets.map(({vnet, zone}) => [String(vnet), String(zone)]))
+    const zones = await pve.service(PoolRole).zones()
     const inSeries = new Map<number, Guest>()
     for (const series of settings.snapshotSeries ?? []) {
       for (const guest of (yield* guestsOfSeries(pve, settings, series)).guests) inSeries.set(guest.vmid, guest)

@@ -52,9 +52,9 @@ const LABS: readonly Lab[] = [
 function withHomelab({count, nodes, type}: Lab, simulator: Simulator, program: Program): RunPhase {
   const topic = type === 'qemu' ? 'vm' : 'lxc'
   const source = type === 'qemu' ? 'ubuntu-22.04 --storage nas' : `${APPLIANCE} --storage local-lvm`
-  const place = nodes.length === 1 ? `--node ${nodes[0]}` : '--spread'
+  const place = nodes.length === 1 ? ` --node ${nodes[0]}` : ''
   const lines = {
-    create: `${topic} create lab ${source} --count ${count} ${place} --memory 256MiB --tag lab --no-ssh-key --start`,
+    create: `${topic} create lab ${source} --count ${count}${place} --memory 256MiB --tag lab --no-ssh-key --start`,
     snapshot: 'snapshot create -l tag=lab fresh',
     reset: 'snapshot rollback -l tag=lab fresh --yes',
     delete: `${topic} delete -l tag=lab --force --yes`,
@@ -131,6 +131,11 @@ async function timePhases(root: string, client: (simulator: Simulator) => RunPha
   const {startSimulator} = await import(pathToFileURL(path.join(root, 'dist/simulator/index.js')).href)
   const simulator: Simulator = await startSimulator({fixture: 'demo', speed: 1})
   try {
+    // The demo cluster's third node has no access to the shared storage.
+    const sharing = {method: 'PUT', path: '/storage/nas', params: {delete: 'nodes'}, user: 'root@pam', via: 'pve1'}
+    await simulator.router.handle(simulator.world, sharing)
+    await simulator.advance(LOCK_SECONDS)
+
     const run = client(simulator)
     const seconds: number[] = []
     for (const phase of PHASES) {

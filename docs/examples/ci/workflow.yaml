@@ -28,6 +28,7 @@ jobs:
         env:
           VM_POOL: ci # the token is limited to this pool
           BACKUP_STORAGE: nas # and to this storage for backups
+          VM_IDS: 8000-8099 # no other guest has ever had these VMIDs
           HOMELAB_ENDPOINTS: https://pve1.lan:8006,https://pve2.lan:8006
           HOMELAB_FINGERPRINT: ${{ vars.PVE_FINGERPRINTS }}
           HOMELAB_TOKEN_ID: ci@pve!runner

@@ -7,7 +7,6 @@ import {AgeService} from '../../services/guest/age.js'
 import {DeleteService, type DeletionOptions, type DeletionPreview, type GuestJobs} from '../../services/guest/delete.js'
 import type {ReferenceCache} from '../../services/guest/volume-use.js'
 import {AbsenceCheck} from '../../services/lookup/absence.js'
-import {RunningCreations} from '../../services/lookup/creations.js'
 import type {GuestChange} from '../../services/lookup/guests.js'
 import {VmidHistories} from '../../services/lookup/vmid-history.js'
 import {ifExistsFlag, ageFlag, nativeFlag} from '../flags.js'
@@ -60,17 +59,17 @@ export abstract class GuestDeleteCommand extends GuestActionCommand<DeleteFlags,
     if (!flags['if-exists']) return super.select(names, flags)
 
     const waitOptions = this.waitOptions(flags)
+    const guests = await this.use(AbsenceCheck)
     const [first] = names
     if (first === undefined || isSelection(flags)) {
-      // A guest that is being created may match when it is complete, but it is not old.
+      // A guest that is being created is not old.
       if (isSelection(flags) && flags['older-than'] === undefined) {
-        await this.unwrap((await this.use(RunningCreations)).guestsAfter(this.guestType, () => false, waitOptions))
+        await this.unwrap(guests.checkSelection(this.guestType, flags.selector ?? [], waitOptions))
       }
 
       return super.select(names, flags)
     }
 
-    const guests = await this.use(AbsenceCheck)
     const find = (name: string) => guests.find(this.guestType, name, waitOptions)
     if (names.length === 1) return [await this.unwrap(find(first))]
 

@@ -6,6 +6,7 @@ import {failAsync, failure, type Failure} from '../../domain/failure.js'
 import type {Guest} from '../../domain/guest.js'
 import {poolsInSelectors} from '../../domain/guest/choose.js'
 import type {JobSelection} from '../../domain/job/job.js'
+import {sentences} from '../../domain/text/advice.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import {Service} from '../service.js'
 
@@ -33,7 +34,12 @@ export class Visibility extends Service {
   /** Fails with `permission` if what is missing from a list may only be hidden. */
   confirmAbsence(missing: Failure, list: FilteredList): ResultAsync<void, Failure> {
     const checks = FILTERED_LISTS[list].map((needed) => this.requirePermission(needed, missing))
-    return ResultAsync.combine(checks).map(() => undefined)
+    const inPool = 'A login that is limited to a pool can select the guest instead: -l pool=POOL,name=NAME'
+    return ResultAsync.combine(checks)
+      .map(() => undefined)
+      .mapErr((failed) =>
+        list === 'guests' && failed.kind === 'permission' ? {...failed, hint: sentences(failed.hint, inPool)} : failed,
+      )
   }
 
   /**

@@ -32,7 +32,7 @@ function finding(vmid: number, total: BackupTotal): Diagnosis {
     severity: 'notice',
     subject: `VMID ${vmid}`,
     message: `no guest has this VMID, but it has ${describeBackups(total)}`,
-    evidence: 'No job of this cluster prunes them, and new guests do not get this VMID',
+    evidence: 'No job of this cluster prunes them, and an automatic VMID skips this one if the login can see them',
     fix: homelab`proxmox backup list ${vmid}`,
   }
 }

@@ -2,9 +2,10 @@ import {err, ok, type ResultAsync} from 'neverthrow'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
-import {failure, type Failure} from '../../domain/failure.js'
+import {fail, failure, type Failure} from '../../domain/failure.js'
 import {findGuestsByName, guestLabel, vmidIn, type Guest, type GuestType} from '../../domain/guest.js'
-import {isBeingCreated} from '../../domain/guest/nameless.js'
+import {combineSelectors, mayMatchByName} from '../../domain/guest/choose.js'
+import {isBeingCreated, isNameUnknown, vmidsByNode} from '../../domain/guest/nameless.js'
 import {JobRepository} from '../../repositories/cluster/jobs.js'
 import type {WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
@@ -37,6 +38,28 @@ export class AbsenceCheck extends Service {
       const found = resolveGuest(guests, type, nameOrId)
       if (found.isOk()) return isCertain ? found : err(onSilentNode(found.value))
       return err({...found.error, isDefinite: found.error.isDefinite ?? !guests.some(isWanted)})
+    })
+  }
+
+  /**
+   * Waits for the running creations, because their guests may match when they are complete. Fails with `node-offline`
+   * if selectors ask for a name that a guest of a silent node has, or may have.
+   */
+  checkSelection(type: GuestType, selectors: readonly string[], options: WaitOptions): ResultAsync<void, Failure> {
+    return this.steps(async function* () {
+      const [matches, mayMatch] = [yield* combineSelectors(selectors), yield* mayMatchByName(selectors)]
+      const resources = yield* await this.pve.service(RunningCreations).guestsAfter(type, () => false, options)
+      const missed = resources.guests.filter((guest) => guest.type === type && mayMatch(guest) && !matches(guest))
+
+      const guests = yield* this.#withTrueNames({...resources, guests: missed}, type)
+      const found = guests.find(matches)
+      if (found !== undefined) return err(onSilentNode(found))
+
+      const nameless = guests.filter(isNameUnknown)
+      if (nameless.length === 0) return ok()
+      return fail('node-offline', `cannot tell whether guests of offline nodes match: ${vmidsByNode(nameless)}`, {
+        hint: 'Try again when the node is back',
+      })
     })
   }
 

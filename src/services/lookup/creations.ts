@@ -3,7 +3,6 @@ import type {ClusterResources} from '../../domain/cluster/resources.js'
 import type {Failure} from '../../domain/failure.js'
 import type {Guest, GuestType} from '../../domain/guest.js'
 import {isCreationTask, mayBeCreating, mayHideName} from '../../domain/guest/creations.js'
-import {isBeingCreated} from '../../domain/guest/nameless.js'
 import {pollDelay, type TaskSummary} from '../../domain/task/task.js'
 import {until} from '../../domain/time/until.js'
 import {pollingOptions, type WaitOptions} from '../operation/wait-options.js'
@@ -40,24 +39,23 @@ export class RunningCreations extends Service {
         const isLost = ({node}: TaskSummary) =>
           resources.nodes.some((member) => member.node === node && member.status === 'offline')
         const tasks = running.filter((task) => !isLost(task))
-        const earlier = tasks.filter(({upid}) => known.has(upid))
 
-        const unready = resources.guests.filter((guest) => isWanted(guest) && isBeingCreated(guest))
-        const isPending =
-          unready.some((guest) => tasks.some((task) => mayBeCreating(task, guest))) ||
-          earlier.some((task) => mayHideName(task, tasks, resources.guests))
-        return ok(isPending ? undefined : resources)
+        const wanted = resources.guests.filter(isWanted)
+        const pending =
+          tasks.find((task) => wanted.some((guest) => mayBeCreating(task, guest))) ??
+          tasks.find((task) => known.has(task.upid) && mayHideName(task, tasks, resources.guests))
+        if (pending === undefined) return ok(resources)
+
+        options.onStep?.({text: `waiting for ${WHAT}, in the task ${pending.upid}`})
+        return ok(undefined)
       })
 
     return until<Result<ClusterResources, Failure>>(
-      async () => {
-        const polled = await poll()
-        if (polled.isErr()) return err(polled.error)
-        if (polled.value !== undefined) return ok(polled.value)
-
-        options.onStep?.({text: `waiting for ${WHAT}`})
-        return undefined
-      },
+      () =>
+        poll().match(
+          (resources) => resources && ok(resources),
+          (failed) => err(failed),
+        ),
       pollingOptions(options, this.clock, pollDelay, WHAT),
     )
   }

@@ -32,9 +32,14 @@ for (const pveVersion of ['8.4', '9.3'] as const) {
 
     beforeEach(async () => {
       const {stdout} = await shell(TOKEN_COMMANDS)
-      const {BACKUP_STORAGE, HOMELAB_TOKEN_ID, VM_POOL} = WORKFLOW.jobs.cluster.steps.at(-1).env
+      const {BACKUP_STORAGE, HOMELAB_TOKEN_ID, VM_IDS, VM_POOL} = WORKFLOW.jobs.cluster.steps.at(-1).env
       const HOMELAB_TOKEN_SECRET = /[\da-f]{8}(?:-[\da-f]+){4}/.exec(stdout)![0]
-      env = {BACKUP_STORAGE, HOMELAB_TOKEN_ID, HOMELAB_TOKEN_SECRET, VM_POOL}
+      env = {BACKUP_STORAGE, HOMELAB_TOKEN_ID, HOMELAB_TOKEN_SECRET, VM_IDS, VM_POOL}
+    })
+
+    it('ends the example with the exit code of a creation that fails', async () => {
+      const failed = await shell(`. ${EXAMPLE}`, {...env, VM_TEMPLATE: 'missing'}).catch((error) => error)
+      expect(failed).to.include({code: 5})
     })
 
     it('runs the example, leaves nothing behind, and reaches nothing outside its pool', async () => {

@@ -148,6 +148,8 @@ describe('jobs that share a cluster', () => {
 
       expect((await homelab.run('vm delete ci-7 --if-exists --yes')).stderr).to.contain('nothing to do')
       await homelab.run('vm delete ci --if-exists --yes', {exitCode: 8})
+      await homelab.run('vm delete -l name=ci-7 --if-exists --yes')
+      await homelab.run('vm delete -l name=ci --if-exists --yes', {exitCode: 8})
     })
 
     describe('for a login that cannot read the names of a silent node', () => {
@@ -160,6 +162,8 @@ describe('jobs that share a cluster', () => {
 
         await homelab.cluster.simulator.advance(3600)
         await homelab.run('vm delete ci-7 --if-exists --yes', {env, exitCode: 5})
+        await homelab.run('vm delete -l name=ci-7 --if-exists --yes', {env, exitCode: 8})
+        await homelab.run('vm delete -l node=pve1,name=ci-7 --if-exists --yes', {env})
       })
 
       it('fails if a VMID there was just reused', async () => {

@@ -5,7 +5,7 @@ import {Programs} from '../../src/autopilot/core/programs/program.js'
 import type {ServiceSettings} from '../../src/autopilot/core/settings/settings.js'
 import {currentRecord} from '../../src/autopilot/platforms/docker/backup/describe.js'
 import {uncoveredData} from '../../src/autopilot/platforms/uncovered.js'
-import {RestoreTests, testOutcome} from '../../src/autopilot/restore/restore-tests/runs.js'
+import {testOutcome, testRestore} from '../../src/autopilot/restore/restore-tests/test-restore.js'
 import {systemClock} from '../../src/domain/time/clock.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
 import {probe} from '../helpers/autopilot/probe.js'
@@ -64,7 +64,7 @@ function dockerServiceTests(isOnHost: boolean): void {
   /** Tests the newest backup, and returns the outcome without its duration. */
   async function restoreTest(): Promise<string> {
     const autopilot = lab.open()
-    const tested = await autopilot.part(RestoreTests).test(RUN, lab.service, {signal: autopilot.signal})
+    const tested = await testRestore(autopilot, RUN, lab.service, {signal: autopilot.signal})
     expect(docker.run('docker', 'ps', '--all', '--quiet', '--filter', 'name=homelab-test')).to.equal('')
     return tested.match(
       (result) =>

@@ -7,8 +7,8 @@ import {serviceStatus} from '../../src/autopilot/backup/catalog/status.js'
 import {testDatabases} from '../../src/autopilot/platforms/databases/restore.js'
 import {discoverApplications} from '../../src/autopilot/platforms/docker/discovery.js'
 import {loadDueDumps} from '../../src/autopilot/restore/restore-tests/dumps.js'
-import {RestoreTests} from '../../src/autopilot/restore/restore-tests/runs.js'
 import {withHostFolders} from '../../src/autopilot/restore/restore-tests/test-host.js'
+import {testRestore} from '../../src/autopilot/restore/restore-tests/test-restore.js'
 import {systemClock} from '../../src/domain/time/clock.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
 import {
@@ -85,7 +85,7 @@ describeAsRoot("Restore tests on a service's host", () => {
 
   function test() {
     const autopilot = lab.open()
-    return autopilot.part(RestoreTests).test('20260131-033000-aaaa', lab.service, {signal: autopilot.signal})
+    return testRestore(autopilot, '20260131-033000-aaaa', lab.service, {signal: autopilot.signal})
   }
 
   async function afterBackup() {

@@ -8,7 +8,7 @@ import {verdictOfFailure} from '../../src/autopilot/backup/catalog/test-outcome.
 import type {Autopilot} from '../../src/autopilot/core/autopilot.js'
 import type {FileEntry} from '../../src/autopilot/core/state/catalog-records.js'
 import {processFolder} from '../../src/autopilot/platforms/files/temporary.js'
-import {RestoreTests} from '../../src/autopilot/restore/restore-tests/runs.js'
+import {testRestore} from '../../src/autopilot/restore/restore-tests/test-restore.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
 import {expectErr, expectOk} from '../helpers/result.js'
 
@@ -35,7 +35,7 @@ describe('restore tests of backups that do not fit', () => {
 
   function test({autopilot = lab.open(), isScheduled = false} = {}) {
     const run = `20260131-033000-${randomBytes(2).toString('hex')}`
-    return autopilot.part(RestoreTests).test(run, lab.service, {isScheduled, signal: autopilot.signal})
+    return testRestore(autopilot, run, lab.service, {isScheduled, signal: autopilot.signal})
   }
 
   function addDatabase(name: string, bytes = 1): void {

@@ -17,7 +17,9 @@ import {isDataLoss} from '../backup/catalog/findings.js'
 import {backupWarnings, isNewer, isTrusted, shortBackupId} from '../backup/catalog/selection.js'
 import {isExternalBackup} from '../backup/external.js'
 import {chooseBackup, copiesOf, heldBackups, knownBackups, targetOf} from '../backup/lookup.js'
-import {RestoreRuns, type RestoreJob} from '../backup/restore.js'
+import type {RestoreJob} from '../backup/restore-job.js'
+import {checkPartInPlace, previewRestore} from '../backup/restore-preview.js'
+import {runRestore} from '../backup/restore.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {RestoreResult, RestoreTarget} from '../core/drivers/restorer.js'
 import {restoreOutput} from '../core/runs/output.js'
@@ -287,7 +289,6 @@ async function withOlderBackupHint(context: BackupCommand, backup: Backup, faile
 export async function restoreBackup(context: RestoreCommand, chosen: Backup, where: RestoreTarget) {
   const {autopilot, command, flags, service} = context
   const {inPlace, target} = where
-  const runs = autopilot.part(RestoreRuns)
   const orderFor = (from: Backup, wanted: WantedPath | undefined): ResultAsync<RestoreJob, Failure> =>
     wanted === undefined
       ? okAsync({...where, from})
@@ -295,9 +296,9 @@ export async function restoreBackup(context: RestoreCommand, chosen: Backup, whe
   const {order, plan} = await command.unwrap(
     withCopies(context, chosen, (from) =>
       orderFor(from, flags.path === undefined ? undefined : {wanted: flags.path}).andThen((order) =>
-        runs
-          .preview(service, order, flags.backup !== undefined, flags['dry-run'] || !flags.yes)
-          .map((plan) => ({order, plan})),
+        previewRestore(autopilot, service, order, flags.backup !== undefined, flags['dry-run'] || !flags.yes).map(
+          (plan) => ({order, plan}),
+        ),
       ),
     ),
   )
@@ -367,7 +368,7 @@ export function performRestore(
   order: RestoreJob,
   shown: readonly Prose[] = [],
 ): ResultAsync<RestoreResult, Failure> {
-  return new ResultAsync(autopilot.part(RestoreRuns).restore(service, order)).map(async (restored) => {
+  return new ResultAsync(runRestore(autopilot, service, order)).map(async (restored) => {
     // Print the warnings only for a file restore. A guest restore has already printed its own.
     const isFiles = autopilot.drivers.source(service).capabilities.toFolder
     const added = (restored.warnings ?? []).filter((warning) => !shown.map(String).includes(String(warning)))
@@ -389,7 +390,7 @@ export async function undoRestore(context: RestoreCommand) {
 
   const {backup, id, part} = await command.unwrap(source.lastRestore())
   const order = {inPlace: true, undo: id, from: backup, ...defined({part})}
-  const plan = await command.unwrap(autopilot.part(RestoreRuns).preview(service, order, true))
+  const plan = await command.unwrap(previewRestore(autopilot, service, order, true))
   let summary: Prose = ''
   const apply = () =>
     performRestore(context, order).map(({summary: text, ...result}) => {
@@ -431,6 +432,6 @@ export function checkRestoreFlags({autopilot, command, flags, service}: RestoreC
   }
 
   if (flags.path !== undefined && flags.to === undefined) {
-    command.unwrap(autopilot.part(RestoreRuns).checkPartInPlace(service))
+    command.unwrap(checkPartInPlace(autopilot, service))
   }
 }

@@ -4,7 +4,8 @@ import {defined} from '../../domain/defined.js'
 import {EXIT_CODES, type Failure} from '../../domain/failure.js'
 import {joinProse, prose, type Prose} from '../../domain/text/advice.js'
 import {makePlan} from '../../services/operation/plan.js'
-import {RestoreRuns, type RestoreJob} from '../backup/restore.js'
+import type {RestoreJob} from '../backup/restore-job.js'
+import {previewRestore} from '../backup/restore-preview.js'
 import type {MissingFiles, RestorePlan} from '../core/drivers/restorer.js'
 import {restoreOutput} from '../core/runs/output.js'
 import type {Backup} from '../core/state/catalog-records.js'
@@ -79,7 +80,7 @@ export async function putBackMissing(context: RestoreCommand, chosen: Backup, wa
   })
 }
 
-/** Plans to put back the missing files at or below an absolute path. Returns the failures of `RestoreRuns.preview`. */
+/** Plans to put back the missing files at or below an absolute path. Returns the failures of `previewRestore`. */
 export function planMissing(
   {autopilot, flags, service}: Partial<RestoreCommand> & Pick<RestoreCommand, 'autopilot' | 'service'>,
   from: Backup,
@@ -87,7 +88,7 @@ export function planMissing(
   isNamed = false,
 ): ResultAsync<Planned, Failure> {
   const order = {from, inPlace: false, missing: [path], ...(flags?.['allow-other-disk'] && {allowsOtherDisk: true})}
-  const planned = autopilot.part(RestoreRuns).preview(service, order, isNamed)
+  const planned = previewRestore(autopilot, service, order, isNamed)
   return planned.map((plan) => ({order, plan, missing: plan.missing!}))
 }
 

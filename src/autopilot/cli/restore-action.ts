@@ -4,7 +4,8 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {homelab, inSequence, type Advice} from '../../domain/text/advice.js'
 import {backupWarnings, shortBackupId} from '../backup/catalog/selection.js'
 import {problemOf} from '../backup/catalog/verdict.js'
-import {RestoreRuns, type RestoreJob} from '../backup/restore.js'
+import type {RestoreJob} from '../backup/restore-job.js'
+import {previewRestore} from '../backup/restore-preview.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {RestoreCapabilities, RestoreTarget} from '../core/drivers/restorer.js'
 import {folderHost, resolveTarget} from '../core/settings/host-folder.js'
@@ -85,7 +86,7 @@ export function planRestoreAction(
     const part =
       file === undefined ? undefined : yield* findPart(autopilot, service, backup, {wanted: file, isExact: true})
     const order = {...target, from: backup, ...defined({part})}
-    const plan = await autopilot.part(RestoreRuns).preview(service, order, id !== undefined, true)
+    const plan = await previewRestore(autopilot, service, order, id !== undefined, true)
     const shown = {
       ...texts,
       command: restoreCommands([service.name, '--backup', shortBackupId(backup.id)], commands),

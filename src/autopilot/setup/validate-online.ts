@@ -2,8 +2,9 @@ import {ok} from 'neverthrow'
 import {failedText} from '../../cli/output/results.js'
 import {prose, type Prose} from '../../domain/text/advice.js'
 import {fanOut, type TargetResult} from '../../services/operation/fan-out.js'
-import {BackupRuns, type BackupPreview} from '../backup/backup.js'
-import {allCopyTargets, checkCopyable} from '../backup/copy.js'
+import {previewBackup, type BackupPreview} from '../backup/backup-preview.js'
+import {checkCopyable} from '../backup/copy.js'
+import {allCopyTargets} from '../backup/due-copies.js'
 import {downloadLines} from '../backup/forecast.js'
 import {jobConflicts} from '../backup/job-settings.js'
 import {listBackups} from '../backup/lookup.js'
@@ -39,12 +40,11 @@ export async function validateOnline(command: {warning(text: Prose): Promise<voi
   await reportUncovered(command, (await autopilot.drivers.uncovered?.(services)) ?? [])
   const backedUp = services.filter(({backup}) => backup)
   await reportUnprotected(command, await autopilot.part(Survival).unprotected(backedUp))
-  const runs = new BackupRuns(autopilot)
   const batch = new ScanBatch(autopilot, [...primaryTargets(settings), ...allCopyTargets(autopilot)])
   const allPreviews = await fanOut(
     backedUp,
     ({name}) => name,
-    (service) => runs.preview(service, batch),
+    (service) => previewBackup(autopilot, service, batch),
     {parallel: 4, signal: autopilot.signal},
   )
   for (const text of await storageSettingWarnings(autopilot, batch)) await command.warning(text)

@@ -1,6 +1,6 @@
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
-import {BackupRuns} from '../backup/backup.js'
+import {previewBackup} from '../backup/backup-preview.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import type {TagChange} from '../core/settings/tag-change.js'
@@ -74,9 +74,7 @@ function previewSteps(
   }
   if (hasDeclaredStop(autopilot.state, name)) return okAsync({...preview, isStopped: true})
   if (!isBackedUpFirst(service)) return okAsync(needsBackup(service) ? {...preview, backupTo: false} : preview)
-  return autopilot
-    .part(BackupRuns)
-    .preview(service)
+  return previewBackup(autopilot, service)
     .andThrough(() => pathsToKeep(autopilot, service))
     .map(({destination}) => ({...preview, backupTo: destination}))
 }

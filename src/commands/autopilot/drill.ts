@@ -4,8 +4,8 @@ import {unknownDrill, withoutPeople, DRILLS, runDrill, drillReportOf} from '../.
 import {sweptText} from '../../autopilot/cli/output/runs.js'
 import {RecoveryCommand} from '../../autopilot/cli/recovery-command.js'
 import {stepNames, isManual} from '../../autopilot/core/settings/drill.js'
-import {Drills} from '../../autopilot/restore/drills.js'
-import {RestoreTests} from '../../autopilot/restore/restore-tests/runs.js'
+import {recordDrill} from '../../autopilot/restore/drills.js'
+import {sweepTestGuests} from '../../autopilot/restore/restore-tests/sweep.js'
 import {dryRunFlag} from '../../cli/flags.js'
 
 const RECOVERY_DRILL = 'recover'
@@ -56,9 +56,9 @@ export default class AutopilotDrill extends RecoveryCommand {
 
     const autopilot = await this.open()
     const restored = services.filter(({name}) => steps.includes(name))
-    for (const guest of await this.unwrap(autopilot.part(RestoreTests).sweep(restored))) this.note(sweptText(guest))
+    for (const guest of await this.unwrap(sweepTestGuests(autopilot, restored))) this.note(sweptText(guest))
 
-    const run = autopilot.part(Drills).planFor(drill)
+    const run = recordDrill(autopilot, drill)
     return this.report(
       autopilot,
       steps.length,

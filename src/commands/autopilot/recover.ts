@@ -15,7 +15,7 @@ import {openDeployed} from '../../autopilot/restore/recover/deployed.js'
 import {openRecovery, type OpenedRecovery} from '../../autopilot/restore/recover/open.js'
 import {checkPlan, involvesGuests, planRecovery} from '../../autopilot/restore/recover/plan.js'
 import {isOutdated, recordedPlan, unfinishedRecovery} from '../../autopilot/restore/recover/records.js'
-import {RecoveryRuns} from '../../autopilot/restore/recover/runs.js'
+import {recordRecovery} from '../../autopilot/restore/recover/runs.js'
 import type {RecoveryRequest, RecoverySource} from '../../autopilot/restore/recover/types.js'
 import {dataDisks} from '../../autopilot/setup/add/disks.js'
 import {lostContainerAdvice} from '../../autopilot/setup/deploy/forward.js'
@@ -146,7 +146,7 @@ export default class AutopilotRecover extends RecoveryCommand {
     await this.confirmStart(addedStorages, flags)
     this.#unfinished(autopilot)
     if (!isDeployed) rememberRecoveryFile(this.environment, opened.configFile)
-    return carryOut(autopilot.part(RecoveryRuns).record(plan))
+    return carryOut(recordRecovery(autopilot, plan))
   }
 
   async #openSource(source: RecoverySource): Promise<{autopilot: Autopilot; opened: OpenedRecovery}> {

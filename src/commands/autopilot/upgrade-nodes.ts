@@ -2,7 +2,7 @@ import {Args, Flags} from '@oclif/core'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {nodeUpgradeService, upgradePlanText} from '../../autopilot/cli/nodes.js'
 import {UPGRADES} from '../../autopilot/cli/output/runs.js'
-import {NodeUpgrades} from '../../autopilot/updates/nodes/runs.js'
+import {checkNoUnfinishedUpgrade, NodeUpgrades, recordUpgrade} from '../../autopilot/updates/nodes/runs.js'
 import {confirm} from '../../cli/change.js'
 import {confirmFlags, dryRunFlag} from '../../cli/flags.js'
 import {deleteSeriesFlag, offerSeriesDeletion} from '../../cli/guest/series-offer.js'
@@ -59,8 +59,7 @@ export default class AutopilotUpgradeNodes extends AutopilotCommand {
     const context = await this.unwrap(this.clusterContext())
     const nodes = await this.unwrap(nodeUpgradeService(autopilot, context, this.environment))
     const chosen = await this.unwrap(nodes.choose(argv as string[]))
-    const upgrades = new NodeUpgrades(autopilot, nodes)
-    this.unwrap(upgrades.checkNoUnfinishedUpgrade(chosen))
+    this.unwrap(checkNoUnfinishedUpgrade(autopilot, chosen))
     const deletesSeries = await offerSeriesDeletion(this, flags, async () =>
       nodes.heldBySeries(chosen, flags['with-local-disks']),
     )
@@ -86,9 +85,10 @@ export default class AutopilotUpgradeNodes extends AutopilotCommand {
       await confirm(this, `Upgrade ${chosen.join(', ')}?`, flags)
     }
 
-    const run = upgrades.planWith(chosen, rules)
+    const run = recordUpgrade(autopilot, chosen, rules)
+    const upgrades = autopilot.part(NodeUpgrades)
     return this.report(autopilot, chosen.length, UPGRADES, async (onDone, onPhase) =>
-      this.unwrap(await upgrades.resume(run, {parallel: 1, signal: this.signal, onDone, onPhase})),
+      this.unwrap(await upgrades.resume(run, {parallel: 1, signal: this.signal, onDone, onPhase, nodes})),
     )
   }
 }

@@ -5,7 +5,7 @@ import path from 'node:path'
 import {errAsync, okAsync, ResultAsync, safeTry} from 'neverthrow'
 import {BackupRuns, type ServiceResult} from '../../../src/autopilot/backup/backup.js'
 import {chooseBackup, listBackups} from '../../../src/autopilot/backup/lookup.js'
-import {RestoreRuns} from '../../../src/autopilot/backup/restore.js'
+import {runRestore} from '../../../src/autopilot/backup/restore.js'
 import {verifyTarget} from '../../../src/autopilot/backup/verify.js'
 import type {Autopilot} from '../../../src/autopilot/core/autopilot.js'
 import type {MissingFiles, RestoreResult} from '../../../src/autopilot/core/drivers/restorer.js'
@@ -100,7 +100,7 @@ export class FileLab {
     const autopilot = this.open()
     const place = target === undefined ? {inPlace: true} : {inPlace: false, target}
     return chooseBackup(autopilot, this.service, {id}).andThen(
-      (from) => new ResultAsync(autopilot.part(RestoreRuns).restore(this.service, {from, ...place})),
+      (from) => new ResultAsync(runRestore(autopilot, this.service, {from, ...place})),
     )
   }
 
@@ -109,9 +109,7 @@ export class FileLab {
     const autopilot = this.open()
     const missing = names.length === 0 ? ['/'] : names.map((name) => path.join(this.source, name))
     return chooseBackup(autopilot, this.service)
-      .andThen(
-        (from) => new ResultAsync(autopilot.part(RestoreRuns).restore(this.service, {from, inPlace: false, missing})),
-      )
+      .andThen((from) => new ResultAsync(runRestore(autopilot, this.service, {from, inPlace: false, missing})))
       .map((restored) => restored.missing!)
   }
 
@@ -120,9 +118,7 @@ export class FileLab {
     const autopilot = this.open()
     return autopilot.drivers.source(this.service).lastRestore!().andThen(
       ({backup: from, id, part}) =>
-        new ResultAsync(
-          autopilot.part(RestoreRuns).restore(this.service, {from, inPlace: true, undo: id, ...(part && {part})}),
-        ),
+        new ResultAsync(runRestore(autopilot, this.service, {from, inPlace: true, undo: id, ...(part && {part})})),
     )
   }
 
@@ -135,7 +131,7 @@ export class FileLab {
       if (folder !== undefined) return (yield* planPathRestore(autopilot, service, from, {folder, wanted})).apply()
 
       const part = yield* findPart(autopilot, service, from, {wanted})
-      return autopilot.part(RestoreRuns).restore(service, {from, inPlace: true, part})
+      return runRestore(autopilot, service, {from, inPlace: true, part})
     })
   }
 

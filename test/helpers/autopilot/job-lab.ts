@@ -1,6 +1,7 @@
 import {ok, type Result} from 'neverthrow'
 import {BackupRuns} from '../../../src/autopilot/backup/backup.js'
 import {serviceStatus, type ServiceStatus} from '../../../src/autopilot/backup/catalog/status.js'
+import {copyNewBackups} from '../../../src/autopilot/backup/copy-new-backups.js'
 import {CopyRuns} from '../../../src/autopilot/backup/copy.js'
 import {acknowledge, findingToAcknowledge} from '../../../src/autopilot/backup/findings.js'
 import {knownBackups} from '../../../src/autopilot/backup/lookup.js'
@@ -136,18 +137,18 @@ export class JobLab {
     return this.autopilot.part(Outbox)
   }
 
-  get backups(): BackupRuns {
+  get backups(): InstanceType<typeof BackupRuns> {
     return this.autopilot.part(BackupRuns)
   }
 
-  get copies(): CopyRuns {
+  get copies(): InstanceType<typeof CopyRuns> {
     return this.autopilot.part(CopyRuns)
   }
 
   /** Backs up and copies all services now. `outcomes` has `ok` or the failure kind of each service. */
   async backUp() {
     const made = await this.backups.start(this.settings.services, RUN_OPTIONS)
-    const {results, run} = await this.copies.follow(made, RUN_OPTIONS)
+    const {results, run} = await copyNewBackups(this.autopilot, made, RUN_OPTIONS)
     return {run, results, outcomes: results.map((result) => (result.ok ? 'ok' : result.error.kind))}
   }
 

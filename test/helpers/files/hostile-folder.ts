@@ -5,13 +5,14 @@ import os from 'node:os'
 import path from 'node:path'
 import {BackupRuns} from '../../../src/autopilot/backup/backup.js'
 import {chooseBackup, listBackups} from '../../../src/autopilot/backup/lookup.js'
-import {RestoreRuns} from '../../../src/autopilot/backup/restore.js'
+import {previewRestore} from '../../../src/autopilot/backup/restore-preview.js'
+import {runRestore} from '../../../src/autopilot/backup/restore.js'
 import {Programs, type Program, type Running} from '../../../src/autopilot/core/programs/program.js'
 import type {ServiceSettings} from '../../../src/autopilot/core/settings/settings.js'
 import {primaryTarget} from '../../../src/autopilot/core/settings/target.js'
 import type {Database} from '../../../src/autopilot/core/state/database.js'
 import {BuiltInDrivers} from '../../../src/autopilot/destinations/drivers.js'
-import {RestoreTests} from '../../../src/autopilot/restore/restore-tests/runs.js'
+import {testRestore} from '../../../src/autopilot/restore/restore-tests/test-restore.js'
 import {DEFAULTS} from '../autopilot/autopilot-settings.js'
 import {memoryDatabase} from '../autopilot/memory-database.js'
 import {StubAutopilot} from '../autopilot/stub-autopilot.js'
@@ -238,7 +239,7 @@ export async function hostileTrials({
       const work = async (): Promise<string | undefined> => {
         if (isTest) {
           const run = `20260101-000000-${String(trial).padStart(4, '0')}`
-          const tested = await autopilot.part(RestoreTests).test(run, service, {signal})
+          const tested = await testRestore(autopilot, run, service, {signal})
           return tested.isOk() ? tested.value.backup : undefined
         }
 
@@ -246,10 +247,10 @@ export async function hostileTrials({
         if (chosen.isErr()) return undefined
 
         const order = {from: chosen.value, inPlace: true}
-        const plan = await autopilot.part(RestoreRuns).preview(service, order, false)
+        const plan = await previewRestore(autopilot, service, order, false)
         if (plan.isErr()) return undefined
 
-        const restored = await autopilot.part(RestoreRuns).restore(service, order)
+        const restored = await runRestore(autopilot, service, order)
         return restored.isOk() ? chosen.value.id : undefined
       }
 

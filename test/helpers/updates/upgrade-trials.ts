@@ -2,7 +2,7 @@ import {err, ok, type Result} from 'neverthrow'
 import type {Database} from '../../../src/autopilot/core/state/database.js'
 import {AutopilotState} from '../../../src/autopilot/core/state/state.js'
 import {Outbox} from '../../../src/autopilot/notifications/outbox.js'
-import {NodeUpgrades, type UpgradingNodes} from '../../../src/autopilot/updates/nodes/runs.js'
+import {NodeUpgrades, recordUpgrade, type UpgradingNodes} from '../../../src/autopilot/updates/nodes/runs.js'
 import type {NodeView, UpgradeRules} from '../../../src/autopilot/updates/nodes/upgrade.js'
 import {failure, type Failure} from '../../../src/domain/failure.js'
 import {memoryDatabase} from '../autopilot/memory-database.js'
@@ -286,10 +286,10 @@ async function upgradeTrial(database: Database, seed: number, deaths: number, po
         sleep: async (milliseconds: number) => mortal.act(() => lab.pass(milliseconds)),
       },
     }).with(Outbox, {announce: () => {}})
-    const upgrades = new NodeUpgrades(autopilot, lab.process(mortal))
-    run ??= upgrades.planWith(names, RULES)
+    const options = {parallel: 1, signal: new AbortController().signal, nodes: lab.process(mortal)}
+    run ??= recordUpgrade(autopilot, names, RULES)
     try {
-      const {results} = expectOk(await upgrades.resume(run, {parallel: 1, signal: new AbortController().signal}))
+      const {results} = expectOk(await autopilot.part(NodeUpgrades).resume(run, options))
       const failed = results.find((result) => !result.ok)
       if (failed === undefined) {
         for (const [name, {away, oldKernel, restarts, updated}] of nodes) {

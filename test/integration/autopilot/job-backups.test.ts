@@ -7,6 +7,8 @@ import {serviceStatus} from '../../../src/autopilot/backup/catalog/status.js'
 import {targetStatus} from '../../../src/autopilot/backup/catalog/target-status.js'
 import {CopyRuns} from '../../../src/autopilot/backup/copy.js'
 import {planDeletion} from '../../../src/autopilot/backup/delete.js'
+import {dueCopies} from '../../../src/autopilot/backup/due-copies.js'
+import {leaveToJobs} from '../../../src/autopilot/backup/leave-to-jobs.js'
 import {chooseBackup, knownBackups} from '../../../src/autopilot/backup/lookup.js'
 import {refreshTargets, verifyTarget} from '../../../src/autopilot/backup/verify.js'
 import {Autopilot} from '../../../src/autopilot/core/autopilot.js'
@@ -90,8 +92,8 @@ describe('the backups of a Proxmox job in the catalog', () => {
   }
 
   function isScheduled(): Promise<boolean> {
-    const runs = autopilot.fresh().part(BackupRuns)
-    return runs.leaveToJobs(runs.plan([scratch], true), [scratch])
+    const fresh = autopilot.fresh()
+    return leaveToJobs(fresh, fresh.part(BackupRuns).plan([scratch], true), [scratch])
   }
 
   function setRole(roleid: string): void {
@@ -219,8 +221,8 @@ describe('the backups of a Proxmox job in the catalog', () => {
     await backUp()
     for (let night = 0; night < 2; night++) {
       await scanAfter(DAY)
-      const copies = autopilot.fresh().part(CopyRuns)
-      const {results} = await copies.start(copies.due(), OPTIONS)
+      const fresh = autopilot.fresh()
+      const {results} = await fresh.part(CopyRuns).start(dueCopies(fresh), OPTIONS)
       expect(results.map((result) => result.ok || result.error.message)).to.deep.equal([true, true])
     }
 
@@ -231,9 +233,9 @@ describe('the backups of a Proxmox job in the catalog', () => {
 
   it('copies nothing while the job is running', async () => {
     await start({}, [copyDestination('second', {storage: 'local'})])
-    expect(autopilot.part(CopyRuns).due()).to.have.length(1)
+    expect(dueCopies(autopilot)).to.have.length(1)
     await lab.cluster.simulator.faults.add({kind: 'task-hang', type: 'vzdump'})
     await scanAfter(DAY)
-    expect(autopilot.part(CopyRuns).due()).to.deep.equal([])
+    expect(dueCopies(autopilot)).to.deep.equal([])
   })
 })

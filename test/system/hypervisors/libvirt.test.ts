@@ -3,14 +3,15 @@ import path from 'node:path'
 import {expect} from 'chai'
 import {ResultAsync, type Result} from 'neverthrow'
 import {chooseBackup, openBackup} from '../../../src/autopilot/backup/lookup.js'
-import {RestoreRuns} from '../../../src/autopilot/backup/restore.js'
+import {previewRestore} from '../../../src/autopilot/backup/restore-preview.js'
+import {runRestore} from '../../../src/autopilot/backup/restore.js'
 import {Programs} from '../../../src/autopilot/core/programs/program.js'
 import {domainFiles} from '../../../src/autopilot/platforms/libvirt/capture.js'
 import {libvirt} from '../../../src/autopilot/platforms/libvirt/service.js'
 import {domainSnapshots} from '../../../src/autopilot/platforms/libvirt/snapshots.js'
 import {domainOf} from '../../../src/autopilot/platforms/libvirt/virsh.js'
 import {hasIntactGuest, surveyHost} from '../../../src/autopilot/restore/recover/hosts.js'
-import {RestoreTests} from '../../../src/autopilot/restore/restore-tests/runs.js'
+import {testRestore} from '../../../src/autopilot/restore/restore-tests/test-restore.js'
 import type {Failure} from '../../../src/domain/failure.js'
 import {FileLab} from '../../helpers/autopilot/file-lab.js'
 import {describeAsRoot} from '../../helpers/programs/docker.js'
@@ -70,7 +71,7 @@ describeAsRoot('libvirt', () => {
       const autopilot = lab.open()
       return chooseBackup(autopilot, lab.service).andThen((from) => {
         const order = {from, inPlace: false, ...(as !== undefined && {as})}
-        return new ResultAsync(autopilot.part(RestoreRuns).restore(lab.service, order))
+        return new ResultAsync(runRestore(autopilot, lab.service, order))
       })
     }
 
@@ -190,7 +191,7 @@ describeAsRoot('libvirt', () => {
         host.createDisk(disk, boot)
         expectOk(await lab.backUp())
         const autopilot = lab.open()
-        return expectErr(await autopilot.part(RestoreTests).test(RUNS[0], lab.service, {signal: autopilot.signal}))
+        return expectErr(await testRestore(autopilot, RUNS[0], lab.service, {signal: autopilot.signal}))
       }
 
       const unbootable = await test('blank')
@@ -369,8 +370,7 @@ describeAsRoot('libvirt', () => {
       lab.service = {...lab.service, restorePaths: [folder]}
       const autopilot = lab.open()
       const from = expectOk(await chooseBackup(autopilot, lab.service))
-      const plan = async () =>
-        expectOk(await autopilot.part(RestoreRuns).preview(lab.service, {from, inPlace: false}, false))
+      const plan = async () => expectOk(await previewRestore(autopilot, lab.service, {from, inPlace: false}, false))
       expect(await plan()).to.have.property('confirmation')
       fs.rmSync(path.join(folder, 'base.img'))
       expect(await plan()).not.to.have.property('confirmation')

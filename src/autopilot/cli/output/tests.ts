@@ -5,7 +5,7 @@ import {joinProse, prose} from '../../../domain/text/advice.js'
 import {oneLine} from '../../../domain/text/lines.js'
 import type {TargetResult} from '../../../services/operation/fan-out.js'
 import {verdictOfFailure} from '../../backup/catalog/test-outcome.js'
-import {testLimitation, type RestoreTestResult} from '../../restore/restore-tests/runs.js'
+import {testLimitation, type RestoreTestResult} from '../../restore/restore-tests/test-restore.js'
 import {RESTORE_TESTS} from './runs.js'
 
 /** Returns the text, the JSON document and the exit code of restore tests, by the rules of `backup test`. */

@@ -2,7 +2,7 @@ import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import {isNewer, isTrusted, shortBackupId} from '../../backup/catalog/selection.js'
 import {knownBackups} from '../../backup/lookup.js'
-import {RestoreRuns} from '../../backup/restore.js'
+import {previewRestore} from '../../backup/restore-preview.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {primaryTarget} from '../../core/settings/target.js'
@@ -40,7 +40,7 @@ interface Search {
 
 /**
  * Finds the files of a folder that are in a backup or an earlier one, but no longer on the host. Returns the failures of
- * `RestoreRuns.preview` for the requested backup, such as `not-supported` for a guest.
+ * `previewRestore` for the requested backup, such as `not-supported` for a guest.
  */
 export function findDeleted(
   autopilot: Autopilot,
@@ -49,9 +49,7 @@ export function findDeleted(
 ): ResultAsync<DeletedFiles, Failure> {
   const seen = new Set<string>()
   const search = (from: Backup): ResultAsync<DeletedEntries, Failure> =>
-    autopilot
-      .part(RestoreRuns)
-      .preview(service, {from, inPlace: false, missing: [folder]}, true)
+    previewRestore(autopilot, service, {from, inPlace: false, missing: [folder]}, true)
       .map(({missingEntries = []}) => [...missingEntries])
       .orElse((failed) => (failed.kind === 'not-found' ? ok([]) : err(failed)))
       .map((missing) => {

@@ -62,7 +62,7 @@ export default class AutopilotBackupCopy extends AutopilotCommand {
 
     return this.report(autopilot, targets.length, texts, async (onDone, onPhase) => {
       const options = {parallel, signal: this.signal, onDone, onPhase, waitsForLock: true}
-      const copied = await new CopyRuns(autopilot).start(targets, options)
+      const copied = await autopilot.part(CopyRuns).start(targets, options)
       await refreshTargets(autopilot, [])
       for (const advice of recommendCopyTests(autopilot)) this.onClose(() => this.note(advice))
 

@@ -1,4 +1,5 @@
 import {Flags} from '@oclif/core'
+import {previewBackup} from '../../../autopilot/backup/backup-preview.js'
 import {BackupRuns} from '../../../autopilot/backup/backup.js'
 import type {DestinationForecast} from '../../../autopilot/backup/forecast.js'
 import {storeExport, storeFirstBundle} from '../../../autopilot/backup/recovery-bundle.js'
@@ -56,11 +57,10 @@ export default class AutopilotBackupRun extends AutopilotCommand {
 
     const services = await this.storedServices(argv as string[])
     const autopilot = await this.open(flags['dry-run'] ? 'read' : 'create')
-    const runs = new BackupRuns(autopilot)
     if (flags['dry-run']) {
       const targets = services.map((service) => primaryTarget(autopilot.settings, service))
       const batch = new ScanBatch(autopilot, targets)
-      return this.preview(services, (service) => runs.preview(service, batch), backupPreviewText)
+      return this.preview(services, (service) => previewBackup(autopilot, service, batch), backupPreviewText)
     }
 
     const {clusterExport} = autopilot.settings
@@ -80,6 +80,7 @@ export default class AutopilotBackupRun extends AutopilotCommand {
       const options = {force: flags.force, protect: flags.protect, parallel: flags.parallel, signal: this.signal}
       const forecasts: DestinationForecast[] = []
       await storeFirstBundle(autopilot)
+      const runs = autopilot.part(BackupRuns)
       const made = await runs.start(services, {...options, onDone, onForecast: (found) => forecasts.push(...found)})
       const fitting = await reportSpace(this, forecasts)
       if (this.format === 'table' && fitting.length > 0) this.onClose(() => this.note(fitting.join('\n')))

@@ -7,8 +7,11 @@ import type {Autopilot} from '../../../autopilot/core/autopilot.js'
 import type {TestOverrides} from '../../../autopilot/core/drivers/restorer.js'
 import type {ServiceSettings} from '../../../autopilot/core/settings/settings.js'
 import {copyTargets} from '../../../autopilot/core/settings/target.js'
+import {chooseServicesToTest} from '../../../autopilot/restore/restore-tests/candidates.js'
 import {testReport} from '../../../autopilot/restore/restore-tests/report.js'
-import {RestoreTests, type RestoreTestResult} from '../../../autopilot/restore/restore-tests/runs.js'
+import {RestoreTests} from '../../../autopilot/restore/restore-tests/runs.js'
+import {sweepTestGuests} from '../../../autopilot/restore/restore-tests/sweep.js'
+import {previewTest, type RestoreTestResult} from '../../../autopilot/restore/restore-tests/test-restore.js'
 import {backupTestFlags} from '../../../cli/backup-test/flags.js'
 import {checkReportWritable, saveReport} from '../../../cli/backup-test/report-file.js'
 import {durationFlag, textFlag} from '../../../cli/flags.js'
@@ -65,16 +68,15 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed, o
     if (flags.report !== undefined) await checkReportWritable(this, flags.report)
 
     const autopilot = await this.open()
-    const tests = autopilot.part(RestoreTests)
     const services = await this.chosen(autopilot, argv as string[], flags)
     const {from} = flags
-    const preview = async (service: ServiceSettings) => tests.preview(service, from)
+    const preview = async (service: ServiceSettings) => previewTest(autopilot, service, from)
     if (flags['dry-run']) return this.preview(services, preview, testPreviewText)
 
     // A single service is refused as by `restore --from`. Among several, it is skipped, so that the others are tested.
-    if (from !== undefined && services.length === 1) await this.unwrap(tests.preview(services[0]!, from))
+    if (from !== undefined && services.length === 1) await this.unwrap(previewTest(autopilot, services[0]!, from))
 
-    const swept = await tests.sweep(services)
+    const swept = await sweepTestGuests(autopilot, services)
     if (swept.isErr()) await this.warning(`cannot delete earlier test guests: ${swept.error.message}`)
 
     for (const guest of swept.unwrapOr([])) this.note(sweptText(guest))
@@ -83,7 +85,7 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed, o
     const work = async (onDone: () => void, onPhase: (text: string) => void) => {
       const onNote = (text: Prose): void => this.note(text)
       const overrides = this.overrides(flags)
-      const done = await tests.start(services, {
+      const done = await autopilot.part(RestoreTests).start(services, {
         parallel: 1,
         signal: this.signal,
         onDone,
@@ -108,7 +110,7 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed, o
     const choice = {names, selectors: flags.selector ?? [], all: flags.all}
     if (!choice.all && choice.selectors.length === 0) {
       if (names.length > 0) return this.services(names)
-      return autopilot.part(RestoreTests).choose(this.copiedTo(autopilot, autopilot.settings.services, flags.from))
+      return chooseServicesToTest(autopilot, this.copiedTo(autopilot, autopilot.settings.services, flags.from))
     }
 
     this.unwrap(checkSingleSelection(choice))

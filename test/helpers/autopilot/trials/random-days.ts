@@ -3,7 +3,7 @@ import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {BackupRuns} from '../../../../src/autopilot/backup/backup.js'
 import {serviceStatus} from '../../../../src/autopilot/backup/catalog/status.js'
 import {chooseBackup, openBackup} from '../../../../src/autopilot/backup/lookup.js'
-import {RestoreRuns} from '../../../../src/autopilot/backup/restore.js'
+import {runRestore} from '../../../../src/autopilot/backup/restore.js'
 import {refreshTargets} from '../../../../src/autopilot/backup/verify.js'
 import type {Source} from '../../../../src/autopilot/core/drivers/source.js'
 import type {AutopilotSettings, ServiceSettings} from '../../../../src/autopilot/core/settings/settings.js'
@@ -248,7 +248,7 @@ export async function randomDay(seed: number): Promise<readonly string[]> {
     if (backup.isErr()) return
 
     world.chosen.add(backup.value.id)
-    await new RestoreRuns(autopilot).restore(service, {from: backup.value, inPlace: true})
+    await runRestore(autopilot, service, {from: backup.value, inPlace: true})
   }
 
   const sabotage = (harm: (replica: StoredReplica) => void): void => {

@@ -1,7 +1,8 @@
 import {expect} from 'chai'
+import {previewBackup} from '../../../../src/autopilot/backup/backup-preview.js'
 import {assess, intactParent} from '../../../../src/autopilot/backup/catalog/verdict.js'
 import {chooseBackup} from '../../../../src/autopilot/backup/lookup.js'
-import {RestoreRuns} from '../../../../src/autopilot/backup/restore.js'
+import {recordRestore, runRestore} from '../../../../src/autopilot/backup/restore.js'
 import {verifyTarget} from '../../../../src/autopilot/backup/verify.js'
 import {runHistory, runSteps} from '../../../../src/autopilot/core/runs/history.js'
 import {defined} from '../../../../src/domain/defined.js'
@@ -28,7 +29,7 @@ describe('the backup job', () => {
     expect(await lab.alerts()).to.deep.equal([])
 
     lab.clock.advance(DAY_MS)
-    const preview = expectOk(await lab.backups.preview(serviceNamed('db')))
+    const preview = expectOk(await previewBackup(lab.autopilot, serviceNamed('db')))
     expect(preview).to.deep.equal({service: 'db', destination: 'nas/db', delete: [`db-${kept[0]}`]})
     expect(lab.primary.runs('db')).to.deep.equal(kept)
   })
@@ -179,15 +180,14 @@ describe('the backup job', () => {
     lab.configure({services: [app, folder('all', '/srv'), folder('other', '/srv2')]})
     expect((await lab.night()).outcomes).to.deep.equal(['ok', 'ok', 'ok'])
     const {state} = lab
-    const restores = new RestoreRuns(lab.autopilot)
     const order = {inPlace: true, from: expectOk(await chooseBackup(lab.autopilot, app))}
     state.addRun('backup', 'backup', ['all'])
     expectOk(state.startStep('backup', 'all'))
-    const refused = expectErr(await restores.restore(app, order))
+    const refused = expectErr(await runRestore(lab.autopilot, app, order))
     expect(refused.message).to.contain('a backup of all, which uses the same files')
 
     state.endStep('backup', 'all', 'ok', {})
-    expectOk(state.startStep(restores.order(app, order), 'app'))
+    expectOk(state.startStep(recordRestore(lab.autopilot, app, order), 'app'))
     expect((await lab.night()).outcomes).to.deep.equal(['locked', 'refused', 'ok'])
   })
 

@@ -1,6 +1,8 @@
 import {expect} from 'chai'
 import sinon from 'sinon'
 import {serviceStatus} from '../../../../src/autopilot/backup/catalog/status.js'
+import {copyNewBackups} from '../../../../src/autopilot/backup/copy-new-backups.js'
+import {dueCopies} from '../../../../src/autopilot/backup/due-copies.js'
 import {chooseBackup} from '../../../../src/autopilot/backup/lookup.js'
 import {verifyTarget} from '../../../../src/autopilot/backup/verify.js'
 import {copiesText} from '../../../../src/autopilot/cli/output/findings.js'
@@ -15,7 +17,7 @@ describe('the copy job', () => {
     lab.addCopies()
   })
 
-  const due = (pauseMs?: number): string[] => lab.copies.due(pauseMs).map(({name}) => name)
+  const due = (pauseMs?: number): string[] => dueCopies(lab.autopilot, pauseMs).map(({name}) => name)
   const copyState = async (budgetBytes?: number) => (await lab.scan(budgetBytes)).copies?.[0]?.state
 
   it('each backup is copied once, and the copies have their own retention policy', async () => {
@@ -32,11 +34,11 @@ describe('the copy job', () => {
     /** Makes a backup, and calls `meanwhile` whenever its copy has to wait for the daemon's run. */
     async function backUp(meanwhile: (daemonRun: string) => Promise<unknown> | void, signal = RUN_OPTIONS.signal) {
       const made = await lab.backups.start(lab.settings.services, RUN_OPTIONS)
-      const daemonRun = lab.copies.plan(lab.copies.due())
+      const daemonRun = lab.copies.plan(dueCopies(lab.autopilot))
       expectOk(lab.state.startStep(daemonRun, 'db@usb'))
       sinon.stub(lab.clock, 'sleep').callsFake(async () => void (await meanwhile(daemonRun)))
       const onPhase = sinon.spy()
-      return {...(await lab.copies.follow(made, {parallel: 1, signal, onPhase})), daemonRun, onPhase}
+      return {...(await copyNewBackups(lab.autopilot, made, {parallel: 1, signal, onPhase})), daemonRun, onPhase}
     }
 
     it('waits for that copy, says so, and counts it', async () => {
@@ -77,7 +79,7 @@ describe('the copy job', () => {
     await lab.backups.start(lab.settings.services, RUN_OPTIONS)
     lab.usb.during('list', () => new Promise((resolve) => setImmediate(resolve)))
     const onDone = sinon.spy()
-    await lab.copies.start(lab.copies.due(), {...RUN_OPTIONS, onDone})
+    await lab.copies.start(dueCopies(lab.autopilot), {...RUN_OPTIONS, onDone})
     expect(onDone.args.flat()).to.deep.equal(['db@usb', 'db@cloud'])
   })
 
@@ -118,7 +120,7 @@ describe('the copy job', () => {
       lab.clock.advance(DAY_MS)
       await lab.backups.start(lab.settings.services, RUN_OPTIONS)
       lab.primary.replicas.at(-1)!.isCorrupt = true
-      const {results} = await lab.copies.start(lab.copies.due(), RUN_OPTIONS)
+      const {results} = await lab.copies.start(dueCopies(lab.autopilot), RUN_OPTIONS)
       expect(lab.usb.runs('db')).to.deep.equal(runs.slice(2))
       expect(results[0]).to.have.nested.property('error.message').that.contains('2 old copies deleted in usb')
     })
@@ -132,7 +134,7 @@ describe('the copy job', () => {
     it('the daemon does not wait a day to try a full destination again', async () => {
       lab.clock.advance(DAY_MS)
       await lab.backups.start(lab.settings.services, RUN_OPTIONS)
-      const run = lab.copies.plan(lab.copies.due())
+      const run = lab.copies.plan(dueCopies(lab.autopilot))
       expectOk(lab.state.startStep(run, 'db@usb'))
       lab.state.endStep(run, 'db@usb', 'failed', {kind: 'no-capacity', message: 'full'})
       lab.clock.advance(15 * MINUTE_MS)
@@ -152,7 +154,7 @@ describe('the copy job', () => {
     lab.clock.advance(DAY_MS)
     await lab.backups.start(lab.settings.services, RUN_OPTIONS)
     lab.primary.replicas[0]!.isCorrupt = true
-    const {results} = await lab.copies.start(lab.copies.due(), RUN_OPTIONS)
+    const {results} = await lab.copies.start(dueCopies(lab.autopilot), RUN_OPTIONS)
     expect(results[0]).to.have.nested.property('error.kind', 'check-failed')
     expect([lab.usb.replicas, lab.states()]).to.deep.equal([[], ['damaged']])
     const alerts = await lab.alerts()
@@ -189,7 +191,7 @@ describe('the copy job', () => {
     const {run} = await lab.night()
     lab.usb.replicas[0]!.damage = {message: 'it is truncated'}
     expect(await copyState()).to.equal('damaged')
-    await lab.copies.start(lab.copies.due(), RUN_OPTIONS)
+    await lab.copies.start(dueCopies(lab.autopilot), RUN_OPTIONS)
     expect(lab.usb.runs('db')).to.deep.equal([run])
     expect(await lab.scan()).to.include({state: 'ok'})
   })
@@ -211,7 +213,7 @@ describe('the copy job', () => {
     await lab.backups.start(lab.settings.services, RUN_OPTIONS)
     const dueAfter = async (write: FailureKind, minutes: number) => {
       lab.usb.failures = {write}
-      await lab.copies.start(lab.copies.due(), RUN_OPTIONS)
+      await lab.copies.start(dueCopies(lab.autopilot), RUN_OPTIONS)
       lab.clock.advance(minutes * MINUTE_MS)
       return due(15 * MINUTE_MS).length
     }
@@ -273,7 +275,7 @@ describe('the copy job', () => {
     await lab.scan()
     lab.clock.advance(4 * DAY_MS)
     await lab.backups.start(lab.settings.services, RUN_OPTIONS)
-    const run = lab.copies.plan(lab.copies.due())
+    const run = lab.copies.plan(dueCopies(lab.autopilot))
     expectOk(lab.state.startStep(run, 'db@usb'))
     const advice = async () => String((await lab.scan()).findings?.[0]?.nextSteps[0])
     expect(await advice())

@@ -1,5 +1,6 @@
 import {expect} from 'chai'
 import {planDeletion} from '../../../../src/autopilot/backup/delete.js'
+import {dueCopies} from '../../../../src/autopilot/backup/due-copies.js'
 import {DAY_MS, JobLab, MIB} from '../../../helpers/autopilot/job-lab.js'
 import {expectErr, expectOk} from '../../../helpers/result.js'
 
@@ -26,7 +27,7 @@ describe('deleting one backup', () => {
     lab.usb.during('delete', () => lab.scan())
     await remove(newest)
     await lab.scan()
-    expect(lab.copies.due()).to.deep.equal([])
+    expect(dueCopies(lab.autopilot)).to.deep.equal([])
     expect([lab.primary.runs('db'), lab.usb.runs('db')]).to.deep.equal([[older], [older]])
     expect(await lab.alerts()).to.deep.equal([])
   })

@@ -1,4 +1,5 @@
 import {expect} from 'chai'
+import {dueCopies} from '../../../../src/autopilot/backup/due-copies.js'
 import {repairHint} from '../../../../src/autopilot/backup/findings.js'
 import {chooseBackup, heldBackups} from '../../../../src/autopilot/backup/lookup.js'
 import {scanTarget} from '../../../../src/autopilot/backup/scan.js'
@@ -498,7 +499,7 @@ describe('findings and alerts', () => {
       lab.addCopies({schedule: 'sun 12:00'})
       await lab.night()
       lab.clock.advance(8.5 * HOUR_MS)
-      await lab.copies.start(lab.copies.due(), RUN_OPTIONS)
+      await lab.copies.start(dueCopies(lab.autopilot), RUN_OPTIONS)
       lab.usb.isOffline = true
       await lab.nights(13)
       expect([(await lab.scan()).state, await lab.alerts()]).to.deep.equal(['ok', []])

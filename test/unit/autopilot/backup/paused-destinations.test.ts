@@ -1,5 +1,6 @@
 import {expect} from 'chai'
 import sinon from 'sinon'
+import {dueCopies} from '../../../../src/autopilot/backup/due-copies.js'
 import {forecastDestinations} from '../../../../src/autopilot/backup/forecast.js'
 import {chooseBackup} from '../../../../src/autopilot/backup/lookup.js'
 import {verifyTarget} from '../../../../src/autopilot/backup/verify.js'
@@ -28,7 +29,7 @@ describe('a paused destination', () => {
 
   const ROUTES: Record<string, () => Promise<unknown>> = {
     'a backup run': () => lab.night(),
-    'the copies of the daemon': () => lab.copies.start(lab.copies.due(), RUN_OPTIONS),
+    'the copies of the daemon': () => lab.copies.start(dueCopies(lab.autopilot), RUN_OPTIONS),
     'a scan': () => lab.scan(),
     'the space forecast': () => forecastDestinations(lab.autopilot),
   }
@@ -50,7 +51,7 @@ describe('a paused destination', () => {
 
   it('refuses a copy run that was planned before the pause', async () => {
     await lab.backups.start(lab.settings.services, RUN_OPTIONS)
-    const run = lab.copies.plan(lab.copies.due())
+    const run = lab.copies.plan(dueCopies(lab.autopilot))
     pause()
     await lab.copies.resume(run, RUN_OPTIONS)
     expect(lab.state.step(run, 'db@usb')).to.have.nested.property('result.kind', 'refused')

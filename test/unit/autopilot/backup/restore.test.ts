@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import {errAsync, okAsync} from 'neverthrow'
 import {serviceStatus} from '../../../../src/autopilot/backup/catalog/status.js'
-import {RestoreRuns} from '../../../../src/autopilot/backup/restore.js'
+import {runRestore, RestoreRuns} from '../../../../src/autopilot/backup/restore.js'
 import type {RestoreContext, RestoreFailure, Restorer} from '../../../../src/autopilot/core/drivers/restorer.js'
 import type {ServiceSettings} from '../../../../src/autopilot/core/settings/settings.js'
 import type {Backup} from '../../../../src/autopilot/core/state/catalog-records.js'
@@ -20,7 +20,6 @@ const CUT: RestoreFailure = {...failure('task-failed', 'no space'), isPartial: t
 
 describe('restore runs', () => {
   let autopilot: StubAutopilot
-  let runs: RestoreRuns
   let clock: FakeClock
   let restore: Restorer['restore']
   let problems: string[]
@@ -47,18 +46,17 @@ describe('restore runs', () => {
     problems = []
     autopilot = new StubAutopilot({database: await memoryDatabase(), drivers, settings, timing: clock})
     autopilot.with(Monitor, {checkOnce: async () => ({problem: problems.shift(), redirects: []})})
-    runs = new RestoreRuns(autopilot)
     seen = undefined
   })
 
   it('a partial restore stays open, even after an attempt that changes nothing, and resumes with its progress', async () => {
     const order = {inPlace: true, from: BACKUP}
     restore = failHalfway
-    await runs.restore(DB, order)
+    await runRestore(autopilot, DB, order)
     restore = () => errAsync(failure('permission', 'denied'))
-    expect(expectErr(await runs.restore(DB, order))).to.include({isPartial: true})
+    expect(expectErr(await runRestore(autopilot, DB, order))).to.include({isPartial: true})
     restore = succeed
-    await runs.restore(DB, order)
+    await runRestore(autopilot, DB, order)
     expect(seen).to.deep.equal({before: BEFORE, staged: 'local:backup/x'})
     expect(autopilot.state.openRestores('db')).to.deep.equal([])
   })
@@ -67,19 +65,19 @@ describe('restore runs', () => {
     const order = {inPlace: true, from: BACKUP}
     const problem = () => serviceStatus(autopilot, clock.now())[0]?.problem ?? ''
     restore = failHalfway
-    await runs.restore(DB, order)
+    await runRestore(autopilot, DB, order)
     expect(String(problem())).to.contain('the last restore was not completed')
     restore = succeed
-    await runs.restore(DB, order)
+    await runRestore(autopilot, DB, order)
     expect(problem()).not.to.contain('the last restore was not completed')
   })
 
   it('a restore of another backup replaces a partial one, and inherits only the state of the guest', async () => {
     restore = failHalfway
-    await runs.restore(DB, {inPlace: true, from: BACKUP})
+    await runRestore(autopilot, DB, {inPlace: true, from: BACKUP})
     clock.advance(1000)
     restore = succeed
-    await runs.restore(DB, {inPlace: true, from: {...BACKUP, id: 'b0'}})
+    await runRestore(autopilot, DB, {inPlace: true, from: {...BACKUP, id: 'b0'}})
     expect(seen).to.deep.equal({before: {...BEFORE, isPartial: true}})
     expect(autopilot.state.openRestores('db')).to.deep.equal([])
   })
@@ -91,9 +89,9 @@ describe('restore runs', () => {
     }
 
     problems = ['still starting']
-    expect((await runs.restore(DB, {inPlace: true, from: BACKUP})).isOk()).to.equal(true)
+    expect((await runRestore(autopilot, DB, {inPlace: true, from: BACKUP})).isOk()).to.equal(true)
     problems = Array.from({length: 100}, () => 'HTTP 502')
-    expect(expectErr(await runs.restore(DB, {inPlace: true, from: BACKUP}))).to.include({
+    expect(expectErr(await runRestore(autopilot, DB, {inPlace: true, from: BACKUP}))).to.include({
       kind: 'task-failed',
       message: 'db was restored, but its health check fails: HTTP 502',
     })
@@ -101,6 +99,7 @@ describe('restore runs', () => {
   })
 
   it('a resumed restore gets the progress that was recorded', async () => {
+    const runs = autopilot.part(RestoreRuns)
     const run = runs.plan([DB])
     autopilot.state.setProgress(run, 'db', {from: BACKUP, inPlace: true, hasBegun: true, before: BEFORE})
     restore = succeed

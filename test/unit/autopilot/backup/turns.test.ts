@@ -3,6 +3,7 @@ import {expect} from 'chai'
 import {ResultAsync} from 'neverthrow'
 import sinon from 'sinon'
 import {BackupRuns} from '../../../../src/autopilot/backup/backup.js'
+import {copyNewBackups} from '../../../../src/autopilot/backup/copy-new-backups.js'
 import {fail} from '../../../../src/domain/failure.js'
 import {DAY_MS, JobLab, RUN_OPTIONS, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
 import type {MemoryStorage} from '../../../helpers/autopilot/memory-drivers.js'
@@ -99,7 +100,7 @@ describe('services that share a full destination', () => {
     for (const count of [1, 2]) {
       uploads.length = 0
       lab.clock.advance(DAY_MS)
-      await lab.copies.follow(await lab.backups.start(lab.settings.services, PARALLEL), PARALLEL)
+      await copyNewBackups(lab.autopilot, await lab.backups.start(lab.settings.services, PARALLEL), PARALLEL)
       expect(lab.usb.runs('small')).to.have.length(count)
     }
 

@@ -1,4 +1,5 @@
 import {expect} from 'chai'
+import {dueCopies} from '../../../../src/autopilot/backup/due-copies.js'
 import {keepOptions} from '../../../../src/autopilot/backup/forecast.js'
 import {DaemonRuns} from '../../../../src/autopilot/server/daemon/runs.js'
 import {DAY_MS, HOUR_MS, JobLab, RUN_OPTIONS, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
@@ -16,7 +17,7 @@ describe('a service with its own schedule', () => {
   async function hours(count: number): Promise<void> {
     for (let hour = 0; hour < count; hour++) {
       await lab.backups.start(lab.settings.services, SCHEDULED)
-      await lab.copies.start(lab.copies.due(), SCHEDULED)
+      await lab.copies.start(dueCopies(lab.autopilot), SCHEDULED)
       lab.clock.advance(HOUR_MS)
     }
   }

@@ -1,6 +1,11 @@
 import {expect} from 'chai'
 import {AutopilotState} from '../../../../src/autopilot/core/state/state.js'
-import {NodeUpgrades, type UpgradingNodes} from '../../../../src/autopilot/updates/nodes/runs.js'
+import {
+  checkNoUnfinishedUpgrade,
+  NodeUpgrades,
+  recordUpgrade,
+  type UpgradingNodes,
+} from '../../../../src/autopilot/updates/nodes/runs.js'
 import {memoryDatabase} from '../../../helpers/autopilot/memory-database.js'
 import {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
 import {expectErr, expectOk} from '../../../helpers/result.js'
@@ -21,13 +26,14 @@ describe('upgrades of random clusters', () => {
 
   it('only one run upgrades nodes at a time, and other runs can follow it', async () => {
     const state = new AutopilotState(await memoryDatabase(), () => 0, process.pid)
-    const upgrades = new NodeUpgrades(new StubAutopilot({state}), {} as UpgradingNodes)
+    const autopilot = new StubAutopilot({state})
+    const options = {parallel: 1, signal: new AbortController().signal, nodes: {} as UpgradingNodes}
     state.lock('first', 'the nodes')
-    expect(expectErr(upgrades.checkNoUnfinishedUpgrade(['pve1'])).message).to.match(
+    expect(expectErr(checkNoUnfinishedUpgrade(autopilot, ['pve1'])).message).to.match(
       /^a run of the nodes is in progress: first /,
     )
-    const run = upgrades.planWith(['pve1'], RULES)
-    const {results} = expectOk(await upgrades.resume(run, {parallel: 1, signal: new AbortController().signal}))
+    const run = recordUpgrade(autopilot, ['pve1'], RULES)
+    const {results} = expectOk(await autopilot.part(NodeUpgrades).resume(run, options))
     expect(results.map((result) => (result.ok ? 'ok' : result.error.kind))).to.deep.equal(['locked'])
     expect(state.steps(run).map(({state: of}) => of)).to.deep.equal(['planned'])
   })

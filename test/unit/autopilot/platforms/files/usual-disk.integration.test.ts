@@ -1,6 +1,6 @@
 import fs from 'node:fs'
 import {expect} from 'chai'
-import {RestoreRuns} from '../../../../../src/autopilot/backup/restore.js'
+import {runRestore} from '../../../../../src/autopilot/backup/restore.js'
 import {FileLab} from '../../../../helpers/autopilot/file-lab.js'
 import {expectErr, expectOk} from '../../../../helpers/result.js'
 
@@ -39,7 +39,7 @@ describe('restores into a source whose disk is not mounted', () => {
 
   it('the files come back if the user allows another disk', async () => {
     const [from] = expectOk(await lab.list())
-    await lab.open().part(RestoreRuns).restore(lab.service, {from: from!, inPlace: true, allowsOtherDisk: true})
+    await runRestore(lab.open(), lab.service, {from: from!, inPlace: true, allowsOtherDisk: true})
     expect(fs.readdirSync(lab.source)).to.deep.equal(['cat'])
   })
 })

@@ -1,7 +1,8 @@
 import fs from 'node:fs'
 import {expect} from 'chai'
 import {ok} from 'neverthrow'
-import {RestoreRuns, type RestoreJob} from '../../../../../src/autopilot/backup/restore.js'
+import type {RestoreJob} from '../../../../../src/autopilot/backup/restore-job.js'
+import {runRestore} from '../../../../../src/autopilot/backup/restore.js'
 import {planRestoreAction} from '../../../../../src/autopilot/cli/restore-action.js'
 import {findVersions} from '../../../../../src/autopilot/platforms/files/versions.js'
 import {FileLab} from '../../../../helpers/autopilot/file-lab.js'
@@ -44,7 +45,7 @@ describe('versions of one file', () => {
       await planRestoreAction(autopilot, engine, lab.service, {backup: ids[1]!, path0: letter}, true),
     )
     await plan.begin()
-    await autopilot.part(RestoreRuns).restore(lab.service, orders[0]!)
+    await runRestore(autopilot, lab.service, orders[0]!)
     const contents = [letter, lab.at('source', 'other')].map((file) => fs.readFileSync(file, 'utf8'))
     expect(contents).to.deep.equal(['final', 'before backup 3'])
   })

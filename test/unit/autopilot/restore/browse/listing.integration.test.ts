@@ -1,7 +1,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {expect} from 'chai'
-import {RestoreRuns} from '../../../../../src/autopilot/backup/restore.js'
+import {previewRestore} from '../../../../../src/autopilot/backup/restore-preview.js'
 import {FolderBrowser} from '../../../../../src/autopilot/restore/browse/folders.js'
 import {findPart} from '../../../../../src/autopilot/restore/browse/listing.js'
 import {FileLab} from '../../../../helpers/autopilot/file-lab.js'
@@ -67,7 +67,7 @@ describe('single files and folders of an archive', () => {
     const [autopilot, from] = [lab.open(), await newest()]
     const part = expectOk(await findPart(autopilot, lab.service, from, {wanted: 'cat.jpg'}))
     for (const type of ['lxc', 'libvirt']) {
-      const planned = autopilot.part(RestoreRuns).preview({...lab.service, type}, {from, inPlace: true, part}, true)
+      const planned = previewRestore(autopilot, {...lab.service, type}, {from, inPlace: true, part}, true)
       expect(expectErr(await planned).message).to.contain('cannot restore single files of photos in place')
     }
   })

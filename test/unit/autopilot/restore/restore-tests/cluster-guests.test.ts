@@ -10,9 +10,10 @@ import type {Backup} from '../../../../../src/autopilot/core/state/catalog-recor
 import type {Database} from '../../../../../src/autopilot/core/state/database.js'
 import {chooseAmong, optionsOf} from '../../../../../src/autopilot/restore/choice.js'
 import {evidenceFor} from '../../../../../src/autopilot/restore/evidence.js'
+import {servicesDueForTest} from '../../../../../src/autopilot/restore/restore-tests/candidates.js'
 import {reviewTests} from '../../../../../src/autopilot/restore/restore-tests/reminders.js'
 import {testReport} from '../../../../../src/autopilot/restore/restore-tests/report.js'
-import {RestoreTests} from '../../../../../src/autopilot/restore/restore-tests/runs.js'
+import {testRestore} from '../../../../../src/autopilot/restore/restore-tests/test-restore.js'
 import type {ClusterCache} from '../../../../../src/autopilot/server/dashboard/data/cluster-cache.js'
 import {Facts} from '../../../../../src/autopilot/server/dashboard/data/facts.js'
 import {Metrics} from '../../../../../src/autopilot/server/metrics.js'
@@ -168,14 +169,14 @@ describe('the record of backup tests', () => {
     it('repeats a failed test after the next backup', async () => {
       const {autopilot, backUp, test} = await setUp()
       test('failed')
-      expect(autopilot.part(RestoreTests).due('15 5 * * *')).to.have.length(0)
+      expect(servicesDueForTest(autopilot, '15 5 * * *')).to.have.length(0)
       await backUp()
-      expect(autopilot.part(RestoreTests).due('15 5 * * *')).to.have.length(1)
+      expect(servicesDueForTest(autopilot, '15 5 * * *')).to.have.length(1)
     })
 
     it('says plainly that a service has no backup to test', async () => {
       const {autopilot} = await setUp()
-      const tested = await autopilot.part(RestoreTests).test('1', serviceNamed('new'), {signal: autopilot.signal})
+      const tested = await testRestore(autopilot, '1', serviceNamed('new'), {signal: autopilot.signal})
       expect(expectErr(tested).message).to.equal('skipped: no verified backup of new found')
     })
 

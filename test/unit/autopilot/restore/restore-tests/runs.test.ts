@@ -20,6 +20,7 @@ import type {Database} from '../../../../../src/autopilot/core/state/database.js
 import {AutopilotState} from '../../../../../src/autopilot/core/state/state.js'
 import {evidenceFor} from '../../../../../src/autopilot/restore/evidence.js'
 import {RestoreTests} from '../../../../../src/autopilot/restore/restore-tests/runs.js'
+import {sweepTestGuests} from '../../../../../src/autopilot/restore/restore-tests/sweep.js'
 import {failure, type Failure} from '../../../../../src/domain/failure.js'
 import {DEFAULTS} from '../../../../helpers/autopilot/autopilot-settings.js'
 import {memoryDatabase} from '../../../../helpers/autopilot/memory-database.js'
@@ -122,7 +123,9 @@ describe('restore tests', () => {
       okAsync(destinationWith({id: `${name}-1`, run: '0', time: clock.now(), sizeBytes: 1}, {}, fileList))
   }
 
-  function tests(): RestoreTests {
+  const tests = () => open().part(RestoreTests)
+
+  function open(): StubAutopilot {
     const settings = {
       ...DEFAULTS,
       services: [db, photos],
@@ -130,11 +133,15 @@ describe('restore tests', () => {
       monitoring: {...DEFAULTS.monitoring, services: monitored},
     }
     const programs = new Programs(process.env)
-    return new RestoreTests(
-      new StubAutopilot({database, drivers: Drivers, programs, settings, state, stateFolder, timing: clock}).withNews(
-        ({event, text}) => void reported.push(`${event}: ${text}`),
-      ),
-    )
+    return new StubAutopilot({
+      database,
+      drivers: Drivers,
+      programs,
+      settings,
+      state,
+      stateFolder,
+      timing: clock,
+    }).withNews(({event, text}) => void reported.push(`${event}: ${text}`))
   }
 
   async function test(service = db, signal = new AbortController().signal) {
@@ -364,10 +371,10 @@ describe('restore tests', () => {
 
     state.startStep('active', 'active')
     guests = new Map(['over', 'active', 'backup', 'elsewhere'].map((run, at) => [900 + at, run]))
-    expect(expectOk(await tests().sweep()).map(({name}) => name)).to.deep.equal(['g900'])
+    expect(expectOk(await sweepTestGuests(open())).map(({name}) => name)).to.deep.equal(['g900'])
     expect([...guests.values()]).to.deep.equal(['active', 'backup', 'elsewhere'])
     guests.set(900, 'over')
     replaced = {delete: () => broken('locked')}
-    expect(expectErr(await tests().sweep()).message).to.equal('locked')
+    expect(expectErr(await sweepTestGuests(open())).message).to.equal('locked')
   })
 })

@@ -2,7 +2,7 @@ import {expect} from 'chai'
 import {err, ok} from 'neverthrow'
 import type {AvailableUpdate} from '../../../../../src/autopilot/core/settings/update.js'
 import {AutopilotState} from '../../../../../src/autopilot/core/state/state.js'
-import {NodeUpgrades, type UpgradingNodes} from '../../../../../src/autopilot/updates/nodes/runs.js'
+import {NodeUpgrades, recordUpgrade, type UpgradingNodes} from '../../../../../src/autopilot/updates/nodes/runs.js'
 import type {NodeView} from '../../../../../src/autopilot/updates/nodes/upgrade.js'
 import {failure, type Failure} from '../../../../../src/domain/failure.js'
 import {memoryDatabase} from '../../../../helpers/autopilot/memory-database.js'
@@ -73,21 +73,18 @@ describe('node upgrade steps', () => {
     signal = new AbortController().signal
   })
 
-  const runs = () =>
-    new NodeUpgrades(
-      new StubAutopilot({state, timing: clock}).withNews(({event, text}) => void reported.push(`${event}: ${text}`)),
-      node,
-    )
+  const open = () =>
+    new StubAutopilot({state, timing: clock}).withNews(({event, text}) => void reported.push(`${event}: ${text}`))
 
   const resume = async (run: string) => {
-    const options = {parallel: 1, signal, onPhase: (text: string) => void phases.push(text)}
-    const [first] = expectOk(await runs().resume(run, options)).results
+    const options = {parallel: 1, signal, nodes: node, onPhase: (text: string) => void phases.push(text)}
+    const [first] = expectOk(await open().part(NodeUpgrades).resume(run, options)).results
     return first!.ok ? first!.value : first!.error
   }
 
   const plan = (rules = RULES): string => {
     clock.advance(1000)
-    return runs().planWith(['pve1'], rules)
+    return recordUpgrade(open(), ['pve1'], rules)
   }
 
   const upgrade = (rules = RULES) => resume(plan(rules))

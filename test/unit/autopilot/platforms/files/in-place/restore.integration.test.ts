@@ -1,7 +1,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {expect} from 'chai'
-import {RestoreRuns} from '../../../../../../src/autopilot/backup/restore.js'
+import {previewRestore} from '../../../../../../src/autopilot/backup/restore-preview.js'
 import {excludedBy} from '../../../../../../src/autopilot/platforms/files/in-place/exclusions.js'
 import type {RestoredFiles} from '../../../../../../src/autopilot/platforms/files/restore-files.js'
 import {suspendAtBoot, systemd} from '../../../../../../src/autopilot/platforms/files/systemd-service.js'
@@ -55,8 +55,7 @@ describe('restores in place', () => {
     for (const name of ['cat.jpg', 'new/1.jpg', 'new/2.jpg', 'a.tmp']) lab.write(name, 'edited')
 
     const [from] = expectOk(await lab.list())
-    const runs = lab.open().part(RestoreRuns)
-    const {text} = expectOk(await runs.preview(lab.service, {from: from!, inPlace: true}, false, true))
+    const {text} = expectOk(await previewRestore(lab.open(), lab.service, {from: from!, inPlace: true}, false, true))
     expect(String(text).replaceAll(lab.source, '').split('\n').slice(1)).to.deep.equal([
       '1 changed file would be replaced:',
       '  /cat.jpg',

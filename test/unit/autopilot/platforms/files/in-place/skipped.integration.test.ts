@@ -3,7 +3,7 @@ import path from 'node:path'
 import {DatabaseSync} from 'node:sqlite'
 import {expect} from 'chai'
 import {chooseBackup} from '../../../../../../src/autopilot/backup/lookup.js'
-import {RestoreRuns} from '../../../../../../src/autopilot/backup/restore.js'
+import {previewRestore} from '../../../../../../src/autopilot/backup/restore-preview.js'
 import type {Failure} from '../../../../../../src/domain/failure.js'
 import {FileLab} from '../../../../../helpers/autopilot/file-lab.js'
 import {expectErr, expectOk} from '../../../../../helpers/result.js'
@@ -28,7 +28,7 @@ describe('a restore after a folder has left the service', () => {
   async function restoreInPlace() {
     const autopilot = lab.open()
     const from = expectOk(await chooseBackup(autopilot, lab.service))
-    const plan = await autopilot.part(RestoreRuns).preview(lab.service, {from, inPlace: true}, false)
+    const plan = await previewRestore(autopilot, lab.service, {from, inPlace: true}, false)
     return {plan, restored: await lab.restore(from.id)}
   }
 

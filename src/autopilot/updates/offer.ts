@@ -1,0 +1,75 @@
+import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {fail, type Failure} from '../../domain/failure.js'
+import {rejectedAmong, rejectLastFailure} from '../backup/catalog/rejected-versions.js'
+import type {AvailableUpdate} from '../core/settings/update.js'
+import {isInstallable} from './found.js'
+import {forgetUpdates, recordCheck, recordUnchecked} from './last-check.js'
+import {findUpdates} from './min-age.js'
+import {deleteExpiredRollbackPoints} from './rollback-points.js'
+import type {Change} from './rollback.js'
+import {TagChecks} from './tags/check.js'
+import {chooseScheduledTags, recordedPlan, withTagUpdates, type ChosenTags} from './tags/install.js'
+
+/** The updates that a run has found for a service. */
+export interface Offer {
+  /** The updates to install. */
+  readonly updates: readonly AvailableUpdate[]
+  /** The versions that a scheduled run leaves out, because they were rolled back earlier. */
+  readonly rejected: readonly AvailableUpdate[]
+  /** The versions that have not reached the minimum age (`min_age`). */
+  readonly waiting: readonly AvailableUpdate[]
+  /** All of the above, and those that cannot be installed. */
+  readonly found: readonly AvailableUpdate[]
+  readonly tags: ChosenTags
+}
+
+/** Finds the updates to install, and records the check. Fails with `refused` if the updater skips the service. */
+export function findOffer(change: Change<never>, ignoresAge: boolean): ResultAsync<Offer, Failure> {
+  const {autopilot, options, target: service, updater} = change
+  const {state, timing} = autopilot
+  const {name} = service
+  return safeTry(async function* () {
+    const skipped = yield* (await updater.whySkipped?.()) ?? ok(undefined)
+    if (skipped !== undefined) {
+      forgetUpdates(state, name)
+      return fail('refused', skipped)
+    }
+
+    const tags = yield* await prepareTags(change)
+    const available = await findUpdates(autopilot, service, updater, ignoresAge)
+    if (available.isErr()) {
+      recordUnchecked(state, name, available.error.message, timing.now())
+      return err(available.error)
+    }
+
+    await deleteExpiredRollbackPoints(autopilot, service, updater)
+    // Which tag a moved image ends up with is not known yet, so only the next check reports on it.
+    const stays = (image: string): boolean => !tags.plan?.images.some(({to}) => to === image)
+    const checked = await autopilot.part(TagChecks).add(service, available.value, updater.registryImages?.filter(stays))
+    const staying = checked.filter((update) => stays(update.name))
+    recordCheck(state, name, staying, timing.now())
+
+    const found = [...withTagUpdates(checked, tags.plan), ...tags.waiting]
+    const installable = found.filter((update) => isInstallable(update))
+    rejectLastFailure(state, name)
+    const rejected = options.isScheduled ? rejectedAmong(state, name, installable) : []
+    const updates = installable.filter((update) => !rejected.includes(update))
+    return ok({updates, rejected, waiting: found.filter((update) => update.state === 'waiting'), found, tags})
+  })
+}
+
+/** Returns the tags that the user or the schedule wants. The updater then works with those, but no file changes yet. */
+async function prepareTags(change: Change<never>): Promise<Result<ChosenTags, Failure>> {
+  const {autopilot, options, run, target: service, updater} = change
+  const confirmed = recordedPlan(autopilot.state.step(run, service.name, 'update')?.result ?? {})
+  const chosen =
+    options.isScheduled && confirmed === undefined
+      ? await chooseScheduledTags(autopilot, service, updater)
+      : ok({plan: confirmed, waiting: [], warnings: []})
+  if (chosen.isErr() || chosen.value.plan === undefined) return chosen
+
+  const prepared =
+    (await updater.tags?.prepare(chosen.value.plan)) ??
+    fail('refused', `${service.name} is no Compose project any more`)
+  return prepared.map(() => chosen.value)
+}

@@ -120,16 +120,20 @@ export function hasSteps({configure, defaults, diskBytes, expected = []}: SetupS
 /** Maximum attempts for a change that the server refuses because the configuration was modified concurrently. */
 const MAX_ATTEMPTS = 3
 
-/** A new guest that is being completed, and the progress so far. */
+/** A new guest that is being completed, with the record of its completed steps and their warnings. */
 export interface Setup {
-  /** Its node changes with the migration. */
-  guest: FreshGuest
+  readonly guest: FreshGuest
   readonly finish: Finish
   readonly options: WaitOptions
-  /** The step that is running, which a failure names. */
-  at: FinishStep['step']
   readonly steps: FinishStep[]
   readonly warnings: Prose[]
+}
+
+/** The failure of a step. Its name decides the message and the cleanup. */
+interface FailedStep {
+  readonly setup: Setup
+  readonly at: FinishStep['step']
+  readonly cause: Failure
 }
 
 /**
@@ -148,88 +152,77 @@ export class GuestFinishService extends Service {
 
   /** Runs the steps between the creation and the start. */
   configure(guest: FreshGuest, finish: Finish, options: WaitOptions): ResultAsync<Setup, Failure> {
-    const setup: Setup = {guest, finish, options, at: 'configure', steps: [], warnings: []}
-    const configured = this.guarded(setup, async () => {
-      const migrated = await this.migrate(setup)
-      return migrated.isErr() ? migrated : this.runSetupSteps(setup)
-    })
-    return new ResultAsync(configured).map(() => setup)
+    const setup: Setup = {guest, finish, options, steps: [], warnings: []}
+    return this.guarded(setup, () => this.migrate(setup).andThrough((migrated) => this.prepare(migrated)))
   }
 
   /** Starts the guest and waits for its conditions, if that was requested. Then removes its marker. */
   start(setup: Setup): ResultAsync<Finished, Failure> {
     const {finish, guest, steps, warnings} = setup
-    const finished = this.guarded(setup, async () => {
-      const started = await this.startAndWait(setup)
-      const status = finish.start
-        ? await this.pve.service(ProgramWatch).confirm(guest, started, setup.options)
-        : started
-      if (status.isErr() || finish.isMarked !== true) return status
-
-      setup.at = 'finish'
-      return (await this.removeMark(guest, (text) => warnings.push(text))).map(() => status.value)
-    })
-    return new ResultAsync(finished).map((status) => ({status, steps, warnings}))
+    const idle = finish.isRunning === true ? 'running' : 'stopped'
+    const unmark = () =>
+      during(
+        setup,
+        'finish',
+        this.removeMark(guest, (text) => warnings.push(text)),
+      )
+    const finished = this.guarded(setup, () =>
+      (finish.start ? this.boot(setup) : okAsync(idle)).andThrough(() => (finish.isMarked ? unmark() : okAsync())),
+    )
+    return finished.map((status) => ({status, steps, warnings}))
   }
 
   /** Runs steps. If one fails, the failure describes the state of the guest, or the guest is removed if requested. */
-  private async guarded<T>(setup: Setup, run: () => Promise<Result<T, Failure>>): Promise<Result<T, Failure>> {
-    const {finish, guest, options} = setup
+  private guarded<T>({finish, guest, options}: Setup, run: () => ResultAsync<T, FailedStep>): ResultAsync<T, Failure> {
     const leave = finish.removeOnFailure
       ? options.onCritical?.(prose`${guestLabel(guest)} remains on ${guest.node}. To remove it: ${removal(guest)}`)
       : undefined
-    const result = await new ResultAsync(run()).mapErr((cause) => this.settle(setup, cause))
-    leave?.()
-    return result
+    return run()
+      .mapErr((failed) => this.settle(failed))
+      .andTee(() => leave?.())
+      .orTee(() => leave?.())
   }
 
-  private migrate(setup: Setup): ResultAsync<void, Failure> {
-    const {migration} = setup.finish
-    if (migration === undefined) return okAsync()
+  /** Returns the setup with the guest on its final node. */
+  private migrate(setup: Setup): ResultAsync<Setup, FailedStep> {
+    const {finish, guest, options} = setup
+    const {migration} = finish
+    if (migration === undefined) return okAsync(setup)
 
-    setup.at = 'migrate'
-    return migrateClone(this.pve, setup.guest, migration, setup.options).map((task) => {
-      completeStep(setup, task)
-      setup.guest = {...setup.guest, node: migration.to}
+    return during(setup, 'migrate', migrateClone(this.pve, guest, migration, options))
+      .andTee((task) => completeStep(setup, 'migrate', task))
+      .map(() => ({...setup, guest: {...guest, node: migration.to}}))
+  }
+
+  private prepare(setup: Setup): ResultAsync<void, FailedStep> {
+    const {finish, guest, options} = setup
+    const {configure, defaults, diskBytes, last} = finish
+    return this.steps<void, FailedStep>(async function* () {
+      const config = yield* during(setup, 'configure', this.checkedConfig(setup))
+      if (configure !== undefined) yield* during(setup, 'configure', this.setRequested(setup, configure, config))
+      if (defaults !== undefined) yield* during(setup, 'configure', this.setDefaults(setup, defaults(config)))
+
+      if (diskBytes !== undefined) {
+        const disk = guest.type === 'lxc' ? 'rootfs' : (finish.bootDisk ?? bootDisk(config))
+        yield* during(setup, 'resize', this.resize(setup, config, disk, diskBytes))
+      }
+
+      if (last !== undefined) completeStep(setup, last.step, yield* during(setup, last.step, last.run(guest, options)))
+      return ok()
     })
   }
 
-  private async runSetupSteps(setup: Setup): Promise<Result<unknown, Failure>> {
-    const {finish, guest, options} = setup
-    const {configure, diskBytes, expected = [], last} = finish
-    setup.at = 'configure'
-    const read = hasSteps(finish) ? await this.guests.config(guest) : ok({})
-    if (read.isErr()) return err(read.error)
-
-    const config: Record<string, unknown> = read.value
-    const missing = expected.filter((key) => config[key] === undefined)
-    if (missing.length > 0) {
+  /** Reads the configuration if a step needs it. Fails if the creation has left out an expected key. */
+  private checkedConfig({finish, guest}: Setup): ResultAsync<Readonly<Record<string, unknown>>, Failure> {
+    if (!hasSteps(finish)) return okAsync({})
+    return this.guests.config(guest).andThrough((config) => {
+      const missing = (finish.expected ?? []).filter((key) => config[key] === undefined)
+      if (missing.length === 0) return ok()
       return fail(
         'unexpected',
         `the task succeeded, but ${missing.join(', ')} ${missing.length > 1 ? 'are' : 'is'} missing`,
       )
-    }
-
-    if (configure !== undefined) {
-      const configured = await this.setRequested(setup, configure, config)
-      if (configured.isErr()) return err(configured.error)
-    }
-
-    if (finish.defaults !== undefined) {
-      const completed = await this.setDefaults(setup, finish.defaults(config))
-      if (completed.isErr()) return err(completed.error)
-    }
-
-    if (diskBytes !== undefined) {
-      const disk = guest.type === 'lxc' ? 'rootfs' : (finish.bootDisk ?? bootDisk(config))
-      const resized = await this.resize(setup, config, disk, diskBytes)
-      if (resized.isErr()) return err(resized.error)
-    }
-
-    if (last === undefined) return ok(undefined)
-
-    setup.at = last.step
-    return (await last.run(guest, options)).map((task) => completeStep(setup, task))
+    })
   }
 
   /** Sets root's options over SSH, and then the others through the API. */
@@ -245,7 +238,7 @@ export class GuestFinishService extends Service {
     const changed = await setAsRoot(this.pve, finish.ssh, {guest, set}).andThen(() => this.guests.config(guest))
     if (changed.isErr()) return err(changed.error)
 
-    completeStep(setup)
+    completeStep(setup, 'configure')
     return this.setOptions(setup, (now) => configure(now).map((all) => withoutRootOptions(all, set)), changed.value)
   }
 
@@ -284,7 +277,7 @@ export class GuestFinishService extends Service {
         options,
         importWrites(guest, values.value),
       )
-      if (done.isOk()) return ok(completeStep(setup, done.value))
+      if (done.isOk()) return ok(completeStep(setup, 'configure', done.value))
       if (!('digest' in guard) || !mayBeOutdated(done.error) || attempt === MAX_ATTEMPTS) return err(done.error)
 
       const read = await this.guests.config(guest)
@@ -331,7 +324,6 @@ export class GuestFinishService extends Service {
   ): Promise<Result<void, Failure>> {
     const {guest, options, warnings} = setup
     const label = guestLabel(guest)
-    setup.at = 'resize'
     if (disk === undefined) return fail('refused', `the boot disk of ${label} is unknown`)
 
     const {sizeBytes} = readDisk(guest.type, disk, String(config[disk]))
@@ -346,65 +338,64 @@ export class GuestFinishService extends Service {
     }
 
     const send = () => this.devices.resize(guest, disk, proxmoxSize(bytes), undefined)
-    return (await this.follow(send, `resize of ${disk} of ${label}`, options)).map((task) => completeStep(setup, task))
+    return (await this.follow(send, `resize of ${disk} of ${label}`, options)).map((task) =>
+      completeStep(setup, 'resize', task),
+    )
   }
 
-  /** Returns the status of the guest. */
-  private async startAndWait(setup: Setup): Promise<Result<string, Failure>> {
+  /** Starts the guest, runs its first boot or script, and returns its status. */
+  private boot(setup: Setup): ResultAsync<string, FailedStep> {
     const {finish, guest, options} = setup
-    const {firstBoot, isRunning = false} = finish
-    let {waitFor = []} = finish
-    if (!finish.start) return ok(isRunning ? 'running' : 'stopped')
-    if (firstBoot !== undefined && !isRunning) {
-      setup.at = 'seed'
-      const attached = await attachSeed(this.pve, guest, firstBoot, options)
-      if (attached.isErr()) return err(attached.error)
+    const {firstBoot, isRunning = false, setupScript} = finish
+    const booted = this.steps<string, FailedStep>(async function* () {
+      if (firstBoot !== undefined && !isRunning) {
+        yield* during(setup, 'seed', attachSeed(this.pve, guest, firstBoot, options))
+        completeStep(setup, 'seed')
+      }
 
-      completeStep(setup)
-    }
+      if (!isRunning) completeStep(setup, 'start', yield* during(setup, 'start', this.powerOn(setup)))
 
-    if (!isRunning) {
-      setup.at = 'start'
-      const started = await this.powerOn(setup)
-      if (started.isErr()) return err(started.error)
+      let {waitFor: conditions = []} = finish
+      if (firstBoot !== undefined) {
+        const warnings = yield* during(setup, 'cloud-init', completeFirstBoot(this.pve, guest, firstBoot, options))
+        setup.warnings.push(...warnings)
+        completeStep(setup, 'cloud-init')
+        // Without a warning, the end of cloud-init was seen. A restricted agent could not confirm it again.
+        if (warnings.length === 0) conditions = conditions.filter(({kind}) => kind !== 'cloud-init')
+      }
 
-      completeStep(setup, started.value)
-    }
+      if (setupScript !== undefined) {
+        yield* during(setup, 'user-data', runSetupScript(this.pve, guest, setupScript, options))
+        completeStep(setup, 'user-data')
+      }
 
-    if (firstBoot !== undefined) {
-      setup.at = 'cloud-init'
-      const booted = await completeFirstBoot(this.pve, guest, firstBoot, options)
-      if (booted.isErr()) return err(booted.error)
+      if (conditions.length === 0) return during(setup, 'start', this.statusAfterStart(guest))
 
-      setup.warnings.push(...booted.value)
-      // A restricted agent could not confirm the end of cloud-init again.
-      const hasSeenEnd = booted.value.length === 0
-      if (hasSeenEnd) waitFor = waitFor.filter(({kind}) => kind !== 'cloud-init')
+      const wanted = {conditions, any: false, startedByUs: true}
+      const {status} = yield* during(setup, 'wait', this.waits.wait(guest, wanted, options))
+      completeStep(setup, 'wait')
+      return ok(status)
+    })
+    return new ResultAsync(Promise.resolve(booted).then((result) => this.confirmProgram(setup, result)))
+  }
 
-      completeStep(setup)
-    }
+  /** The program of an application container may exit right after the start, which also explains a failed step. */
+  private async confirmProgram(setup: Setup, booted: Result<string, FailedStep>): Promise<Result<string, FailedStep>> {
+    const lastStep = setup.steps.at(-1)?.step === 'wait' ? 'wait' : 'start'
+    const started = booted.mapErr(({cause}) => cause)
+    const confirmed = this.pve.service(ProgramWatch).confirm(setup.guest, started, setup.options)
+    return during(setup, booted.isErr() ? booted.error.at : lastStep, confirmed)
+  }
 
-    if (finish.setupScript !== undefined) {
-      setup.at = 'user-data'
-      const ran = await runSetupScript(this.pve, guest, finish.setupScript, options)
-      if (ran.isErr()) return err(ran.error)
-
-      completeStep(setup)
-    }
-
-    // A successful task does not prove that the guest runs (docs/proxmox/tasks.md, "Results").
-    if (waitFor.length === 0) {
-      setup.at = 'start'
-      const status = await this.guests.status(guest).orElse(orUnknown)
-      if (status.unwrapOr('') !== 'stopped') return status
-      return fail('task-failed', 'it was started, but has stopped again', {
-        details: {reason: 'wrong-status', status: 'stopped'},
+  /** A successful task does not prove that the guest runs (docs/proxmox/tasks.md, "Results"). */
+  private statusAfterStart(guest: FreshGuest): ResultAsync<string, Failure> {
+    return this.guests
+      .status(guest)
+      .orElse(orUnknown)
+      .andThen((status) => {
+        if (status !== 'stopped') return ok(status)
+        return fail('task-failed', 'it was started, but has stopped again', {details: {reason: 'wrong-status', status}})
       })
-    }
-
-    setup.at = 'wait'
-    const met = await this.waits.wait(guest, {conditions: waitFor, any: false, startedByUs: true}, options)
-    return met.andTee(() => completeStep(setup)).map(({status}) => status)
   }
 
   private async powerOn({guest, options}: Setup): Promise<Result<TaskReport | undefined, Failure>> {
@@ -434,7 +425,8 @@ export class GuestFinishService extends Service {
     )
   }
 
-  private async settle({at, finish, guest, options, steps}: Setup, cause: Failure): Promise<Failure> {
+  private async settle({at, cause, setup}: FailedStep): Promise<Failure> {
+    const {finish, guest, options, steps} = setup
     const label = guestLabel(guest)
     const {made = 'clone'} = guest
     const done = [made, ...steps.map(({step}) => step)]
@@ -554,7 +546,7 @@ interface BrokenCreation {
   readonly cause: Failure
 }
 
-function nextStep(guest: FreshGuest, {isMarked, sharesName}: Finish, at: Setup['at'], cause: Failure): Prose {
+function nextStep(guest: FreshGuest, {isMarked, sharesName}: Finish, at: FinishStep['step'], cause: Failure): Prose {
   if (cause.details?.reason === 'first-boot-failed') return recreateHint(guest)
 
   const status = ['cloud-init', 'user-data', 'wait'].includes(at) ? 'running' : 'stopped'
@@ -562,8 +554,17 @@ function nextStep(guest: FreshGuest, {isMarked, sharesName}: Finish, at: Setup['
   return prose`Finish the remaining steps yourself, or remove it: ${removal(guest)}`
 }
 
-function completeStep({at, steps}: Setup, task?: TaskReport): void {
-  steps.push({step: at, ...(task !== undefined && {task})})
+/** Names the step in which an operation fails. */
+function during<T>(
+  setup: Setup,
+  at: FinishStep['step'],
+  operation: PromiseLike<Result<T, Failure>>,
+): ResultAsync<T, FailedStep> {
+  return new ResultAsync(Promise.resolve(operation)).mapErr((cause) => ({setup, at, cause}))
+}
+
+function completeStep({steps}: Setup, step: FinishStep['step'], task?: TaskReport): void {
+  steps.push({step, ...(task !== undefined && {task})})
 }
 
 function digestGuard({digest}: Readonly<Record<string, unknown>>): GuestOptions {

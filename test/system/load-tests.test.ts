@@ -6,7 +6,7 @@ import {expect} from 'chai'
 import {serviceStatus, type ServiceStatus} from '../../src/autopilot/backup/catalog/status.js'
 import {Programs} from '../../src/autopilot/core/programs/program.js'
 import type {DeclaredDatabase} from '../../src/autopilot/core/settings/database.js'
-import {prepareDatabases, testDatabases} from '../../src/autopilot/platforms/databases/restore.js'
+import {installDatabases, prepareDatabases, testDatabases} from '../../src/autopilot/platforms/databases/restore.js'
 import {loadDueDumps} from '../../src/autopilot/restore/restore-tests/dumps.js'
 import {DAY_MS} from '../../src/domain/time/duration.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
@@ -108,7 +108,9 @@ describeAsRoot('Load tests of database dumps', () => {
     expect(expectErr(await prepare()).message).to.contain('no container on the host uses this database')
 
     const configured = expectOk(await prepare([{engine: 'postgresql', path: target, image}]))
-    expect(expectOk(await configured.install()).passed).to.deep.equal(['PostgreSQL (1 table, 3 rows)'])
+    expect(expectOk(await installDatabases(configured, new Map())).passed).to.deep.equal([
+      'PostgreSQL (1 table, 3 rows)',
+    ])
     const stopped = docker.run('docker', 'create', `--volume=${target}:/data`, image).trim()
     const found = await prepare()
     docker.run('docker', 'rm', '--volumes', stopped)

@@ -66,19 +66,31 @@ export interface LoadingPlace {
   readonly temporary: string
 }
 
-/** The steps of an in-place restore that concern database dumps, in their order. */
-export interface PreparedDatabases {
-  /**
-   * Loads the dumps without touching the data directories. It skips a dump whose image must first be built from the
-   * restored files. Fails with `check-failed` if a dump is damaged.
-   * @param folders by the path of each data directory in the backup
-   */
-  loadBeside(folders: ReadonlyMap<string, LoadingPlace>, isSuperuser: boolean): ResultAsync<void, Failure>
-  /** Fills the data directories, which must be empty or absent by now. It loads the dumps that were skipped. */
-  install(): ResultAsync<LoadedDatabases, Failure>
-  /** Waits until the servers accept connections, after the service has been started. Fails like `waitForServer`. */
-  waitForServers(): ResultAsync<void, Failure>
+/** A dump that an in-place restore loads into a data directory. */
+interface PlannedLoad {
+  readonly dump: StoredDump
+  readonly directory: string
+  /** Absent if the dump's image must first be built from the restored files. */
+  readonly load?: DumpToLoad
 }
+
+/** The dumps of an in-place restore, after `prepareDatabases` has checked them. */
+export interface PreparedDatabases {
+  readonly host: Shell
+  /** The restored metadata folder. */
+  readonly folder: string
+  readonly targets: DatabaseTargets
+  readonly loads: readonly PlannedLoad[]
+  readonly warnings: readonly string[]
+}
+
+/** What `loadBeside` has done for one dump. `ready` is absent if it has skipped the dump. */
+interface StagedDump {
+  readonly target: string
+  readonly ready?: {readonly folder: string; readonly loaded: LoadSummary}
+}
+
+export type StagedDumps = ReadonlyMap<StoredDump, StagedDump>
 
 /** Checks that a host can load a backup's database dumps, without changing anything. */
 export function prepareDatabases(
@@ -86,12 +98,10 @@ export function prepareDatabases(
   targets: DatabaseTargets,
   programs: Programs,
 ): ResultAsync<PreparedDatabases, Failure> {
-  const host = new Shell(programs, metadata.host, undefined)
-  const prepare = (dump: StoredDump): ResultAsync<DumpToLoad, Failure> =>
-    prepareLoad(dump, metadata.folder, targets, host).mapErr((failed) => about(dump, failed))
+  const site = {host: new Shell(programs, metadata.host, undefined), folder: metadata.folder, targets}
   return safeTry(async function* () {
-    const {dumps} = yield* readManifest(metadata.folder, host)
-    const loads: {readonly dump: StoredDump; readonly load?: DumpToLoad; readonly directory: string}[] = []
+    const {dumps} = yield* readManifest(site.folder, site.host)
+    const loads: PlannedLoad[] = []
     const warnings: string[] = []
     for (const dump of dumps) {
       if (dump.path !== undefined && isKept(dump.path, targets.selection)) continue
@@ -112,81 +122,108 @@ export function prepareDatabases(
         continue
       }
 
-      const {image, runAs} = targets.declared?.find((entry) => entry.path === directory) ?? {}
-      if (dump.container === undefined) {
-        const account = yield* accountFor(dump, runAs, host).mapErr((failed) => about(dump, failed))
-        if (runAs === undefined && account !== undefined && account.split(':')[0] !== dump.user?.split(':')[0]) {
-          warnings.push(
-            `${titleOf(dump)} now belongs to ${account} instead of ${dump.user}; if its server runs as another account, set "run_as" under "databases" and restore again`,
-          )
-        }
-
-        loads.push({dump, directory, load: {...(yield* prepare(dump)), account}})
-        continue
-      }
-
-      // Remove any temporary database server left by a killed restore, because it would keep writing to the data
-      // directory.
-      await removeScratchContainer(directory, host)
-      if (targets.imageOf === undefined) {
-        const container = yield* trustedContainer(dump.container, image, directory, host).mapErr((failed) =>
-          about(dump, failed),
-        )
-        loads.push({dump, directory, load: yield* prepare({...dump, container})})
-        continue
-      }
-
-      const isBuiltLater = typeof targets.imageOf(dump.container.image) === 'function'
-      loads.push(isBuiltLater ? {dump, directory} : {dump, directory, load: yield* prepare(dump)})
+      const planned = yield* planLoad(dump, directory, site).mapErr((failed) => about(dump, failed))
+      loads.push(planned)
+      warnings.push(...planned.warnings)
     }
 
-    const beside = new Map<StoredDump, {readonly folder: string; readonly loaded: LoadSummary}>()
-    let places: ReadonlyMap<string, LoadingPlace> = new Map()
-    const loadBeside: PreparedDatabases['loadBeside'] = (folders, isSuperuser) =>
-      safeTry(async function* () {
-        places = folders
-        for (const {dump, load} of loads) {
-          const parent = folders.get(dump.path!)?.temporary
-          // Only root can move the files that a container's user has created.
-          if (load === undefined || parent === undefined || (load.image !== undefined && !isSuperuser)) continue
+    return ok({...site, loads, warnings})
+  })
+}
 
-          const folder = `${parent}/${beside.size}`
-          beside.set(dump, {
-            folder,
-            loaded: yield* loadInto(load, folder, host).mapErr((failed) => about(dump, failed)),
-          })
-        }
+/** Chooses the account or the image that loads a dump. */
+function planLoad(
+  dump: StoredDump,
+  directory: string,
+  {folder, host, targets}: Pick<PreparedDatabases, 'folder' | 'host' | 'targets'>,
+): ResultAsync<PlannedLoad & {readonly warnings: readonly string[]}, Failure> {
+  const {image, runAs} = targets.declared?.find((entry) => entry.path === directory) ?? {}
+  const planned = {dump, directory, warnings: []}
+  return safeTry(async function* () {
+    if (dump.container === undefined) {
+      const account = yield* accountFor(dump, runAs, host)
+      const load = {...(yield* prepareLoad(dump, folder, targets, host)), account}
+      const hasNewOwner =
+        runAs === undefined && account !== undefined && account.split(':')[0] !== dump.user?.split(':')[0]
+      const warning = `${titleOf(dump)} now belongs to ${account} instead of ${dump.user}; if its server runs as another account, set "run_as" under "databases" and restore again`
+      return ok({...planned, load, warnings: hasNewOwner ? [warning] : []})
+    }
 
-        return ok()
-      })
-    const install = (): ResultAsync<LoadedDatabases, Failure> =>
-      safeTry(async function* () {
-        const passed: string[] = []
-        for (const {directory, dump, load} of loads) {
-          const ready = beside.get(dump)
-          const target = places.get(dump.path!)?.target ?? directory
-          const installed =
-            ready === undefined
-              ? loadInto(load ?? (yield* prepare(dump)), target, host)
-              : moveLoaded(ready.folder, target, host).map(() => ready.loaded)
-          const loaded = yield* installed.mapErr((failed) => about(dump, failed))
-          passed.push(loaded.summary)
-          warnings.push(...loaded.warnings)
-        }
+    // Remove any temporary database server left by a killed restore, because it would keep writing to the data
+    // directory.
+    await removeScratchContainer(directory, host)
+    if (typeof targets.imageOf?.(dump.container.image) === 'function') return ok(planned)
 
-        return ok({passed, warnings})
-      })
-    const waitForServers = (): ResultAsync<void, Failure> =>
-      safeTry(async function* () {
-        for (const {directory, dump} of loads) {
-          const declared = targets.declared?.find((entry) => entry.path === directory)
-          const database = {engine: dump.engine, name: directory, path: directory, ...defined({declared})}
-          yield* waitForServer(database, dump.container, host)
-        }
+    const container =
+      targets.imageOf === undefined ? yield* trustedContainer(dump.container, image, directory, host) : dump.container
+    return ok({...planned, load: yield* prepareLoad({...dump, container}, folder, targets, host)})
+  })
+}
 
-        return ok()
-      })
-    return ok({loadBeside, install, waitForServers})
+/**
+ * Loads the dumps without touching the data directories. It skips a dump whose image must first be built from the
+ * restored files. Fails with `check-failed` if a dump is damaged.
+ * @param places by the path of each data directory in the backup
+ */
+export function loadBeside(
+  {host, loads}: PreparedDatabases,
+  places: ReadonlyMap<string, LoadingPlace>,
+  isSuperuser: boolean,
+): ResultAsync<StagedDumps, Failure> {
+  return safeTry(async function* () {
+    const staged = new Map<StoredDump, StagedDump>()
+    for (const [index, {dump, load}] of loads.entries()) {
+      const place = places.get(dump.path!)
+      if (place === undefined) continue
+
+      // Only root can move the files that a container's user has created.
+      if (load === undefined || (load.image !== undefined && !isSuperuser)) {
+        staged.set(dump, {target: place.target})
+        continue
+      }
+
+      const folder = `${place.temporary}/${index}`
+      const loaded = yield* loadInto(load, folder, host).mapErr((failed) => about(dump, failed))
+      staged.set(dump, {target: place.target, ready: {folder, loaded}})
+    }
+
+    return ok(staged)
+  })
+}
+
+/** Fills the data directories, which must be empty or absent by now. It loads the dumps that are not staged. */
+export function installDatabases(
+  databases: PreparedDatabases,
+  staged: StagedDumps,
+): ResultAsync<LoadedDatabases, Failure> {
+  const {folder, host, loads, targets} = databases
+  const install = ({directory, dump, load}: PlannedLoad): ResultAsync<LoadSummary, Failure> => {
+    const {ready, target = directory}: Partial<StagedDump> = staged.get(dump) ?? {}
+    if (ready !== undefined) return moveLoaded(ready.folder, target, host).map(() => ready.loaded)
+
+    const prepared = load === undefined ? prepareLoad(dump, folder, targets, host) : okAsync(load)
+    return prepared.andThen((toLoad) => loadInto(toLoad, target, host))
+  }
+
+  return safeTry(async function* () {
+    const installed: LoadSummary[] = []
+    for (const planned of loads) installed.push(yield* install(planned).mapErr((failed) => about(planned.dump, failed)))
+
+    const warnings = [...databases.warnings, ...installed.flatMap((loaded) => loaded.warnings)]
+    return ok({passed: installed.map(({summary}) => summary), warnings})
+  })
+}
+
+/** Waits until the servers accept connections, after the service has been started. Fails like `waitForServer`. */
+export function waitForServers({host, loads, targets}: PreparedDatabases): ResultAsync<void, Failure> {
+  return safeTry(async function* () {
+    for (const {directory, dump} of loads) {
+      const declared = targets.declared?.find((entry) => entry.path === directory)
+      const database = {engine: dump.engine, name: directory, path: directory, ...defined({declared})}
+      yield* waitForServer(database, dump.container, host)
+    }
+
+    return ok()
   })
 }
 

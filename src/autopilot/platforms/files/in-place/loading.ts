@@ -5,7 +5,7 @@ import {NO_FOLLOW} from '../../../core/programs/no-follow.js'
 import {isWithin} from '../../../core/programs/paths.js'
 import {inPhase} from '../../../core/programs/progress.js'
 import {toText, type ByteString} from '../../../core/programs/tar-format.js'
-import type {LoadingPlace, PreparedDatabases} from '../../databases/restore.js'
+import {loadBeside, type LoadingPlace, type PreparedDatabases, type StagedDumps} from '../../databases/restore.js'
 import {quote, runScript} from './host.js'
 import type {FilePlacement} from './roots.js'
 import {displacementBase, survey, type RestoreSite} from './survey.js'
@@ -17,12 +17,12 @@ export interface Loading {
   readonly folders: readonly ByteString[]
   /** True if no folder is among the service's files, where the running application could replace it with a link. */
   readonly isOutOfReach: boolean
-  load(): ResultAsync<void, Failure>
+  load(): ResultAsync<StagedDumps, Failure>
   /** Deletes the temporary folders, and those of killed restores. */
   discard(): ResultAsync<void, Failure>
 }
 
-const NO_LOADING: Loading = {folders: [], isOutOfReach: true, load: () => okAsync(), discard: () => okAsync()}
+const NO_LOADING: Loading = {folders: [], isOutOfReach: true, load: () => okAsync(new Map()), discard: () => okAsync()}
 
 /**
  * Chooses a temporary folder on the filesystem of each data directory. It cannot be in the private folder of the other
@@ -62,7 +62,7 @@ export function planLoading(
       isOutOfReach: [...bases].every((base) => !site.roots.some(({top}) => isWithin(base, top))),
       load: () =>
         runScript(site, 'create a folder for the restored databases', [NO_FOLLOW, ...creating]).andThen(() =>
-          inPhase('loading databases', () => databases.loadBeside(folders, found.isSuperuser)),
+          inPhase('loading databases', () => loadBeside(databases, folders, found.isSuperuser)),
         ),
       discard: () => runScript(lasting, 'delete temporary files', [NO_FOLLOW, ...deleting]),
     })

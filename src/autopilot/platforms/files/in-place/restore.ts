@@ -11,7 +11,13 @@ import {drain} from '../../../core/programs/streams.js'
 import {toBytes, type ByteString} from '../../../core/programs/tar-format.js'
 import {newRunId} from '../../../core/settings/run.js'
 import {declaredAsStored} from '../../databases/detect.js'
-import {prepareDatabases, type LoadedDatabases} from '../../databases/restore.js'
+import {
+  installDatabases,
+  prepareDatabases,
+  waitForServers,
+  type LoadedDatabases,
+  type StagedDumps,
+} from '../../databases/restore.js'
 import {readContents, withHostFolder, withSource, type BackupSource} from './contents.js'
 import {checkRestore, restoreExactly} from './exact.js'
 import {Journal} from './journal.js'
@@ -122,11 +128,12 @@ function restore(
     const copied = serverDirectories(request, placement, 'files').filter((path) => !innermost(path, spared))
     const databaseFolders = [...site.dataDirectories, ...copied, ...databaseStoresIn(placement.tree)]
     const checkClosed = (): ResultAsync<void, Failure> => checkDatabasesClosed(site, databaseFolders)
-    const replace = (): ResultAsync<LoadedDatabases, Failure> =>
+    const replace = (stagedFirst: StagedDumps): ResultAsync<LoadedDatabases, Failure> =>
       safeTry(async function* () {
         yield* checkClosed()
         // Loading can take hours, in which someone may start the server again.
-        if (!loadsFirst && loading.folders.length > 0) yield* loading.load().andThen(checkClosed)
+        const loadsNow = !loadsFirst && loading.folders.length > 0
+        const staged = loadsNow ? yield* loading.load().andThrough(checkClosed) : stagedFirst
 
         const exact = restoreExactly({
           site,
@@ -150,7 +157,9 @@ function restore(
         })
         warnings.push(...(yield* exact))
         const installed =
-          databases === undefined ? NO_DATABASES : yield* inPhase('loading databases', () => databases.install())
+          databases === undefined
+            ? NO_DATABASES
+            : yield* inPhase('loading databases', () => installDatabases(databases, staged))
         // A starting server must not find the temporary folder in its data directory.
         yield* loading.discard()
         return ok(installed)
@@ -166,9 +175,9 @@ function restore(
 
     const startsServers = steps.stopsService && !selection?.staysStopped
     const start = (): ResultAsync<readonly Prose[], Failure> =>
-      steps.start().andThrough(() => (startsServers && databases ? databases.waitForServers() : okAsync()))
-    const restored = await (loadsFirst ? loading.load() : okAsync()).andThen(() =>
-      whileStopped(context, {...steps, start}, replace, {
+      steps.start().andThrough(() => (startsServers && databases ? waitForServers(databases) : okAsync()))
+    const restored = await (loadsFirst ? loading.load() : okAsync<StagedDumps, Failure>(new Map())).andThen((staged) =>
+      whileStopped(context, {...steps, start}, () => replace(staged), {
         hasChanged: () => hasChanged,
         isUnfinished: unfinished.length > 0,
       }),

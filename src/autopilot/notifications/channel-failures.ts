@@ -7,6 +7,7 @@ import type {Autopilot} from '../core/autopilot.js'
 import {monitored} from '../core/settings/monitored.js'
 import type {Channel} from '../core/settings/settings.js'
 import {recovered} from '../problems/ledger.js'
+import {reasonOf} from '../problems/problem.js'
 import {channelSubject} from '../problems/subject.js'
 
 const ENDING = recovered('alerts are delivered again')
@@ -37,5 +38,6 @@ export function reportChannel(
 
   const step = nextStep('To test the channel', homelab`autopilot notify ${name}`)
   const isNew = ledger.find(subject)?.text !== failed.message
-  ledger.report([subject], [{subject, code: 'channel_failed', text: failed.message, nextStep: step, isNew}], ENDING)
+  const description = {code: 'channel_failed', text: failed.message, reason: reasonOf(failed), nextStep: step} as const
+  ledger.report([subject], [{subject, ...description, isNew}], ENDING)
 }

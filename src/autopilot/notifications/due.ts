@@ -59,12 +59,9 @@ const REPEAT_MS = 7 * DAY_MS
 
 const resolvedTitle = (title: string): string => (title === '' ? 'resolved' : `resolved (${title})`)
 
-/**
- * Returns a text that is equal for repeats of the same failure, so without dates, sizes and IDs. An outage is known by
- * its event, because health checks and missed runs describe it in different words.
- */
-function reasonOf({code, text}: Occurrence): string {
-  return kindOfEvent(code).topic === 'health' ? code : String(text).replaceAll(/[\w-]*\d[\w-]*/g, '')
+/** True if two occurrences are the same failure. Their texts do not decide, because those have dates, sizes and IDs. */
+function isRepeat(a: Occurrence, b: Occurrence): boolean {
+  return a.code === b.code && (a.reason === undefined || b.reason === undefined || a.reason === b.reason)
 }
 
 /**
@@ -125,9 +122,10 @@ export function dueMessage(
     return alert('begins', occurrences, texts, since())
   }
 
-  const known = new Set(occurrences.filter(({at}) => at <= sent.at).map((occurrence) => reasonOf(occurrence)))
+  const known = occurrences.filter(({at}) => at <= sent.at)
   const isNew = (occurrence: Occurrence): boolean =>
-    occurrence.at > sent.at && (occurrence.at - sent.sentAt >= REPEAT_MS || !known.has(reasonOf(occurrence)))
+    occurrence.at > sent.at &&
+    (occurrence.at - sent.sentAt >= REPEAT_MS || !known.some((other) => isRepeat(occurrence, other)))
   const newTexts = occurrences.filter(isNew).map(({text}) => String(text))
   const isDue = newTexts.length > 0 && now - sent.sentAt >= cooldownMs
   return isDue ? alert('begins', occurrences, newTexts, since()) : undefined

@@ -80,7 +80,7 @@ function damageOf(service: string, open: readonly StoredFinding[]): StoredFindin
 /** The records from which causes are read. */
 interface CauseView {
   readonly catalog: Pick<Catalog, 'openFindings'>
-  readonly health: Pick<HealthRecords, 'last'>
+  readonly health: Pick<HealthRecords, 'of'>
   readonly ledger: Ledger
 }
 
@@ -91,7 +91,7 @@ interface CauseView {
 export function withCauses({catalog, health}: Omit<CauseView, 'ledger'>, report: Report): Report {
   const {causes: suspected = [], code, subject} = report
   const causes = suspected.map((cause) => {
-    const root = isMonitored(cause) ? health.last().get(cause.name)?.cause : undefined
+    const root = health.of(cause)?.cause
     return root === undefined ? cause : healthSubject(root)
   })
   // The failed backup may have reported the lock first.
@@ -132,7 +132,7 @@ export function isExplained(
   return latest.causes.some((cause) => {
     if (isSameSubject(cause, problem.subject) || ledger.mutedUntil(cause) !== undefined) return false
     // The next health checks will confirm or clear a suspected outage.
-    if (health.last().get(cause.name)?.state === 'failing') return Math.abs(now - latest.at) < MAX_SUSPICION_MS
+    if (health.of(cause)?.state === 'failing') return Math.abs(now - latest.at) < MAX_SUSPICION_MS
     return explanations(ledger.threadOf(cause), latest, now).some(({code}) => events.has(code))
   })
 }

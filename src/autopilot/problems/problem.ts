@@ -1,3 +1,5 @@
+import {compact} from '../../domain/compact.js'
+import type {Failure} from '../../domain/failure.js'
 import type {Prose} from '../../domain/text/advice.js'
 import {firstLineOf} from '../../domain/text/lines.js'
 import {
@@ -19,6 +21,8 @@ interface Description {
   readonly title?: string
   /** What is wrong. Alerts add the time and the next step. */
   readonly text: Prose
+  /** Tells failures with one code apart, so that each gets an alert. See `reasonOf`. Without it, the code decides. */
+  readonly reason?: string
   readonly nextStep: NextStep
   /** When the problem first appeared, in ms since 1970. Set only if some time passed before it was confirmed. */
   readonly since?: number
@@ -82,6 +86,11 @@ export interface Problem extends Description {
 
 export function severityOf({code, severity}: Pick<Description, 'code' | 'severity'>): Severity {
   return severity ?? kindOfEvent(code).severity
+}
+
+/** Returns what stays the same when a failure repeats: its kind and reason, and how its program or request has ended. */
+export function reasonOf({details = {}, kind}: Pick<Failure, 'details' | 'kind'>): string {
+  return compact([kind, details.reason, details.program, details.exitCode, details.status]).join(' ')
 }
 
 export function titleOf({code, title}: Pick<Description, 'code' | 'title'>): string {

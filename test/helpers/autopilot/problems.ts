@@ -10,7 +10,7 @@ import {homelab} from '../../../src/domain/text/advice.js'
 
 export function backupFailed(service: string, text: string): Report {
   const step = nextStep('To see more', homelab`autopilot status ${service}`)
-  return {subject: serviceSubject('backup', service), code: 'backup_failed', text, nextStep: step}
+  return {subject: serviceSubject('backup', service), code: 'backup_failed', text, reason: text, nextStep: step}
 }
 
 export function outageOf(item: Monitored, text: string, code: ProblemEvent = 'service_down'): Report {

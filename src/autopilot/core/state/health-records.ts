@@ -56,6 +56,13 @@ export class HealthRecords {
     return latest
   }
 
+  /** Returns the latest health of one item. */
+  of({key, kind}: {readonly kind: string; readonly key: string}): Health | undefined {
+    return this.last()
+      .values()
+      .find((health) => health.kind === kind && health.key === key)
+  }
+
   /**
    * Records health check results. Must be called in a transaction.
    * @param mayWait allows results that change nothing to be buffered in memory for about a minute. The caller must then

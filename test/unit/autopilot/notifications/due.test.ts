@@ -7,6 +7,7 @@ import {
   type ProblemEvent,
 } from '../../../../src/autopilot/core/settings/notification.js'
 import {dueMessage, type LastReceived, type Episode} from '../../../../src/autopilot/notifications/due.js'
+import {defined} from '../../../../src/domain/defined.js'
 import {homelab} from '../../../../src/domain/text/advice.js'
 
 const MINUTE_MS = 60_000
@@ -19,12 +20,13 @@ interface Turn {
   readonly at: number
   readonly event: NotificationEvent
   readonly text: string
+  readonly reason?: string | undefined
 }
 
 /** Splits a sequence of failures and good news into problems. */
 function episodesOf(turns: readonly Turn[]): Episode[] {
   const episodes: Episode[] = []
-  for (const {at, event, text} of turns) {
+  for (const {at, event, reason, text} of turns) {
     const {occurrences = []} = (episodes.at(-1)?.closed === undefined && episodes.pop()) || {}
     episodes.push(
       kindOfEvent(event).severity === 'info'
@@ -32,7 +34,14 @@ function episodesOf(turns: readonly Turn[]): Episode[] {
         : {
             occurrences: [
               ...occurrences,
-              {at, code: event as ProblemEvent, text, nextStep: SEE, isUnstable: text === CRASHES},
+              {
+                at,
+                code: event as ProblemEvent,
+                text,
+                ...defined({reason}),
+                nextStep: SEE,
+                isUnstable: text === CRASHES,
+              },
             ],
           },
     )
@@ -42,14 +51,17 @@ function episodesOf(turns: readonly Turn[]): Episode[] {
 }
 
 /** Returns the alerts for each minute that has any, on a channel that delivers immediately. */
-function story(events: Readonly<Record<number, [NotificationEvent, string]>>, minutes: number): string[] {
+function story(
+  events: Readonly<Record<number, readonly [event: NotificationEvent, text: string, reason?: string]>>,
+  minutes: number,
+): string[] {
   const turns: Turn[] = []
   const said: string[] = []
   let told: LastReceived | undefined
   for (let minute = 0; minute <= minutes; minute++) {
     const now = minute * MINUTE_MS
-    const [event, text = ''] = events[minute] ?? []
-    if (event !== undefined) turns.push({at: now, event, text})
+    const [event, text = '', reason] = events[minute] ?? []
+    if (event !== undefined) turns.push({at: now, event, text, reason})
 
     const due = dueMessage(episodesOf(turns), told, now, RULES)
     if (due === undefined) continue
@@ -65,7 +77,7 @@ const CRASHES = 'web crashed 3 times'
 const unstable: [NotificationEvent, string] = ['service_down', CRASHES]
 const down: [NotificationEvent, string] = ['service_down', 'refuses connections']
 const up: [NotificationEvent, string] = ['service_recovered', 'was down']
-const failed: [NotificationEvent, string] = ['backup_failed', 'the disk is full']
+const failed = ['backup_failed', 'the disk is full', 'no-capacity'] as const
 const SEE = nextStep('To see more', homelab`doctor`)
 
 describe('when a channel sends an alert', () => {
@@ -126,7 +138,7 @@ describe('when a channel sends an alert', () => {
   })
 
   it('a failed backup is reported once for each reason, and again when a backup succeeds', () => {
-    const other: [NotificationEvent, string] = ['backup_failed', 'no answer']
+    const other = ['backup_failed', 'no answer', 'unreachable'] as const
     const made: [NotificationEvent, string] = ['backup_success', '3 GiB']
     expect(story({0: failed, 5: failed, 10: other, 1440: failed, 1500: made}, 2000)).to.deep.equal([
       `0 begins: the disk is full; Since minute 0.; ${SEE}`,
@@ -142,6 +154,21 @@ describe('when a channel sends an alert', () => {
       expect(said.map((text) => Number.parseInt(text) / 1440)).to.deep.equal([0, 7])
     })
   }
+
+  it('a failure that has the same reason in other words is no news', () => {
+    expect(story({0: failed, 1440: ['backup_failed', 'cannot write photos.tar', 'no-capacity']}, 2000)).to.have.length(
+      1,
+    )
+  })
+
+  it('another reason is reported even if only a number in the text differs', () => {
+    const refused = (status: number) => ['backup_failed', `HTTP ${status}`, `refused ${status}`] as const
+    expect(story({0: refused(503), 1440: refused(401)}, 2000)).to.have.length(2)
+  })
+
+  it('a failure that was stored without a reason is not reported again', () => {
+    expect(story({0: ['backup_failed', 'the disk is full'], 1440: failed}, 2000)).to.have.length(1)
+  })
 
   it('an outage that ended before the channel worked sends its alert first', () => {
     const turns = [down, up].map(([event, text], at) => ({at: at * MINUTE_MS, event, text}))

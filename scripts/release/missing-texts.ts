@@ -9,7 +9,8 @@
 
 import fs from 'node:fs'
 import path from 'node:path'
-import ts from 'typescript'
+import * as ts from 'typescript/ast'
+import {API} from 'typescript/sync'
 
 const ROOT = path.join(import.meta.dirname, '../..')
 
@@ -62,11 +63,11 @@ function searchedText(node: ts.Node, constants: ReadonlyMap<string, string>): st
   const [argument] = node.arguments
   if (argument === undefined || !SEARCHES.has(node.expression.name.text)) return undefined
   if (ts.isIdentifier(argument)) return constants.get(argument.text)
-  return ts.isStringLiteralLike(argument) ? argument.text : undefined
+  return ts.isStringLiteralLikeNode(argument) ? argument.text : undefined
 }
 
-function patternsIn(file: string): Pattern[] {
-  const source = ts.createSourceFile(file, fs.readFileSync(path.join(ROOT, file), 'utf8'), ts.ScriptTarget.Latest)
+function patternsIn(api: API, file: string): Pattern[] {
+  const source = api.createSourceFile(file, fs.readFileSync(path.join(ROOT, file), 'utf8')).sourceFile
   const constants = new Map<string, string>()
   const patterns: Pattern[] = []
   const visit = (node: ts.Node): void => {
@@ -80,7 +81,7 @@ function patternsIn(file: string): Pattern[] {
       patterns.push({place: `${file}:${line + 1}`, phrases})
     }
 
-    ts.forEachChild(node, visit)
+    node.forEachChild(visit)
   }
 
   visit(source)
@@ -114,7 +115,9 @@ const earlier = earlierFolder === undefined ? undefined : readSources(earlierFol
 const isMissing = (phrase: string): boolean =>
   !sources.includes(phrase.toLowerCase()) && (earlier?.includes(phrase.toLowerCase()) ?? true)
 
-const patterns = fs.globSync(MATCHERS, {cwd: ROOT}).toSorted().flatMap(patternsIn)
+using api = new API()
+const matchers = fs.globSync(MATCHERS, {cwd: ROOT}).toSorted()
+const patterns = matchers.flatMap((file) => patternsIn(api, file))
 const affected = patterns.filter(({phrases}) => phrases.some(isMissing))
 for (const {phrases, place} of affected) {
   const missing = phrases.filter(isMissing).map((phrase) => JSON.stringify(phrase))

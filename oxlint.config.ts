@@ -1,8 +1,18 @@
-import {fileURLToPath} from 'node:url'
-import parser from '@typescript-eslint/parser'
-import boundaries from 'eslint-plugin-boundaries'
-import {defineConfig} from 'eslint/config'
-import {houseRules} from './scripts/lint/rules.mjs'
+/** The lint rules: the project's own by folder, and the general ones at the end. scripts/lint/rules.mjs has `house/*`. */
+
+import {defineConfig, type OxlintOverride} from 'oxlint'
+
+/** Packages that a folder must not import. Their types are allowed, unless `types` is set. */
+interface ForbiddenPackages {
+  readonly names: readonly string[]
+  readonly types?: boolean
+  readonly why: string
+}
+
+interface ImportRules {
+  readonly imports: readonly string[]
+  readonly not: readonly ForbiddenPackages[]
+}
 
 const noEnum = {message: 'Use a union of string literals.', selector: 'TSEnumDeclaration'}
 const noDefault = {
@@ -88,7 +98,7 @@ const client = {
   types: true,
   why: 'Only src/proxmox and src/repositories may call the Proxmox API.',
 }
-const io = (why) => ({names: [...files, 'node:readline'], why})
+const io = (why: string) => ({names: [...files, 'node:readline'], why})
 
 /** For each layer: the lower layers that it may import, and the packages that it must not import. */
 const LAYERS = {
@@ -114,7 +124,7 @@ const LAYERS = {
     not: [slow, screen, oclif, client, io('Services do no I/O themselves: inject it as a dependency.')],
   },
   simulator: {imports: ['schema', 'domain'], not: [screen, oclif, client]},
-}
+} satisfies Record<string, ImportRules>
 
 /** The topic folders of cli, services, repositories and domain. A file may import its own topic and earlier ones. */
 const TOPICS = [
@@ -156,37 +166,9 @@ const AUTOPILOT_FOLDERS = [
   'setup',
 ]
 
-/** Matches the files in the given folders below src, and the given single files. */
-const inside = (names) => ({
-  file: {path: names.map((name) => (name.endsWith('.ts') ? `src/${name}` : `src/${name}/**`))},
-})
-
-/** Returns the import rules for the files of a folder. */
-function importsOf(folder, {imports, not}, later = []) {
-  return {
-    files: [`src/${folder}/**/*.{ts,tsx}`],
-    rules: {
-      'boundaries/dependencies': [
-        'error',
-        {
-          checkAllOrigins: true,
-          checkUnknownLocals: true,
-          default: 'disallow',
-          message: '{{from.file.path}} must not import {{to.file.path}} (see ARCHITECTURE.md).',
-          policies: [
-            {allow: {to: [{module: {origin: ['external', 'core']}}, inside(imports)]}},
-            ...(later.length === 0 ? [] : [{disallow: {to: inside(later)}}]),
-            ...not.map(({names, types, why}) => ({
-              disallow: {
-                dependency: {source: names.flatMap((name) => [name, `${name}/**`]), ...(!types && {kind: 'value'})},
-              },
-              message: `{{dependency.source}} must not be imported here. ${why}`,
-            })),
-          ],
-        },
-      ],
-    },
-  }
+/** Returns the import rules for the files of a folder. `later` are the exceptions from `imports`. */
+function importsOf(folder: string, {imports, not}: ImportRules, later: readonly string[] = []): OxlintOverride {
+  return {files: [`src/${folder}/**/*.{ts,tsx}`], rules: {'house/imports': ['error', {imports, later, not}]}}
 }
 
 /** The folders of each layer that has topics. `hooks` contains the oclif hooks. */
@@ -200,10 +182,10 @@ const FOLDERS = {
 
 const withConfig = {imports: ['config', ...LAYERS.autopilot.imports], not: LAYERS.autopilot.not}
 const withTerminal = {imports: ['cli', ...withConfig.imports], not: [slow, client]}
-const pure = (why) => ({imports: ['domain'], not: [...LAYERS.autopilot.not, io(why)]})
+const pure = (why: string) => ({imports: ['domain'], not: [...LAYERS.autopilot.not, io(why)]})
 
 /** Autopilot folders whose allowed imports differ from the rest of the layer. A subfolder follows its parent. */
-const AUTOPILOT_RULES = {
+const AUTOPILOT_RULES: Record<string, ImportRules> = {
   // The ledger is part of the state, so it sits between the state's tables and the rest of core.
   problems: {imports: ['domain'], not: [...LAYERS.autopilot.not, io('The ledger sends nothing.')]},
   core: withConfig,
@@ -221,9 +203,9 @@ const AUTOPILOT_RULES = {
   setup: withTerminal,
 }
 
-function autopilotImportsOf(folder) {
+function autopilotImportsOf(folder: string): OxlintOverride {
   const {imports, not} = AUTOPILOT_RULES[folder] ?? LAYERS.autopilot
-  const later = AUTOPILOT_FOLDERS.slice(AUTOPILOT_FOLDERS.indexOf(folder.split('/')[0]) + 1)
+  const later = AUTOPILOT_FOLDERS.slice(AUTOPILOT_FOLDERS.indexOf(folder.split('/')[0]!) + 1)
   const below = folder === 'problems' ? ['core/autopilot.ts', 'core/programs', 'core/runs', ...later.slice(1)] : later
   const outboxTables = folder === 'notifications' ? [] : ['notifications/records.ts']
   const forbidden = [...below, ...outboxTables, ...(folder === 'cli' ? [] : ['wiring.ts'])]
@@ -245,33 +227,16 @@ const architecture = Object.entries(LAYERS).flatMap(([layer, {imports, not}]) =>
   return [importsOf(layer, rules), ...topics.map((topic, at) => importsOf(topic, rules, topics.slice(at + 1)))]
 })
 
-/** Project-specific rules. General rules are in .oxlintrc.json. */
-export default defineConfig(
-  {ignores: ['src/schema/data/', 'test/fixtures/']},
-  {linterOptions: {reportUnusedDisableDirectives: 'error'}},
+/** If several entries set a rule for a file, the last one counts. */
+const overrides: OxlintOverride[] = [
   {
     files: ['{src,test,scripts}/**/*.{ts,tsx,js,mjs,cjs}'],
-    languageOptions: {parser},
-    rules: {
-      'padding-line-between-statements': [
-        'error',
-        {blankLine: 'always', prev: ['if', 'for'], next: '*'},
-        {blankLine: 'any', prev: ['if', 'for'], next: ['if', 'return']},
-        {blankLine: 'always', prev: 'multiline-block-like', next: '*'},
-      ],
-    },
+    rules: {'house/blank-lines': 'error', 'house/no-using-in-steps': 'error'},
   },
+  // These files contain mistakes on purpose.
+  {files: ['test/fixtures/**'], rules: {'house/blank-lines': 'off'}},
   {
     files: ['src/**/*.{ts,tsx}'],
-    plugins: {boundaries, house: houseRules},
-    settings: {
-      'boundaries/dependency-nodes': ['import', 'dynamic-import', 'export'],
-      'boundaries/additional-dependency-nodes': [
-        {kind: 'type', name: 'type-import', selector: 'TSImportType > Literal'},
-      ],
-      'boundaries/files': [{category: 'source', pattern: 'src/**'}],
-      'import/resolver': {[fileURLToPath(new URL('scripts/lint/resolver.cjs', import.meta.url))]: {}},
-    },
     rules: {
       'house/file-names': [
         'error',
@@ -287,12 +252,12 @@ export default defineConfig(
         'error',
         {message: 'Use the injected runtime; only src/cli may read `process`.', name: 'process'},
       ],
-      'no-restricted-syntax': ['error', ...house, ...noBarrel, noDefault, noOutboxTable],
+      'house/restricted-syntax': ['error', ...house, ...noBarrel, noDefault, noOutboxTable],
     },
   },
   {
     files: ['src/autopilot/notifications/records.ts', 'src/autopilot/core/state/{schema.ts,migrations/*.ts}'],
-    rules: {'no-restricted-syntax': ['error', ...house, ...noBarrel, noDefault]},
+    rules: {'house/restricted-syntax': ['error', ...house, ...noBarrel, noDefault]},
   },
   {
     files: [
@@ -305,12 +270,12 @@ export default defineConfig(
   },
   {
     files: ['src/cli/hooks/**/*.ts', 'src/domain/shell/script-files.d.ts'],
-    rules: {'no-restricted-syntax': ['error', ...house, ...noBarrel]},
+    rules: {'house/restricted-syntax': ['error', ...house, ...noBarrel]},
   },
   {
     files: ['src/commands/**/*.ts'],
     rules: {
-      'no-restricted-syntax': [
+      'house/restricted-syntax': [
         'error',
         ...house,
         ...noBarrel,
@@ -397,6 +362,45 @@ export default defineConfig(
   }),
   {
     files: ['src/simulator/index.ts'],
-    rules: {'no-restricted-syntax': ['error', ...house, noDefault]},
+    rules: {'house/restricted-syntax': ['error', ...house, noDefault]},
   },
-)
+]
+
+export default defineConfig({
+  jsPlugins: ['./scripts/lint/rules.mjs'],
+  options: {reportUnusedDisableDirectives: 'error'},
+  plugins: ['typescript'],
+  ignorePatterns: ['dist', 'coverage', '.build-*', 'src/schema/data'],
+  rules: {
+    curly: ['error', 'multi-line', 'consistent'],
+    eqeqeq: 'error',
+    'id-denylist': ['error', 'look', 'meddle', 'there'],
+    'no-constant-binary-expression': 'off',
+    'no-constant-condition': ['error', {checkLoops: false}],
+    'no-control-regex': 'off',
+    'no-duplicate-imports': 'error',
+    'no-unused-expressions': 'off',
+    'no-unused-private-class-members': 'off',
+    'no-unused-vars': ['error', {argsIgnorePattern: '^_', varsIgnorePattern: '^_'}],
+    'no-var': 'error',
+    'object-shorthand': 'error',
+    'prefer-const': 'error',
+    'typescript/await-thenable': 'error',
+    'typescript/ban-ts-comment': 'error',
+    'typescript/consistent-type-imports': ['error', {disallowTypeAnnotations: false, fixStyle: 'inline-type-imports'}],
+    'typescript/no-base-to-string': 'off',
+    'typescript/no-explicit-any': 'error',
+    'typescript/no-floating-promises': 'error',
+    'typescript/no-meaningless-void-operator': 'off',
+    'typescript/no-misused-promises': ['error', {checksVoidReturn: {arguments: false}}],
+    'typescript/no-misused-spread': 'off',
+    'typescript/no-redundant-type-constituents': 'off',
+    'typescript/no-useless-default-assignment': 'off',
+    'typescript/only-throw-error': 'error',
+    'typescript/require-array-sort-compare': 'off',
+    'typescript/restrict-template-expressions': 'off',
+    'typescript/switch-exhaustiveness-check': ['error', {considerDefaultExhaustiveForUnions: true}],
+    'typescript/unbound-method': 'off',
+  },
+  overrides,
+})

@@ -129,7 +129,7 @@ describe('the npm package', () => {
     const {version} = JSON.parse(fs.readFileSync(path.join(root, 'package.json'), 'utf8'))
     const {status, stdout} = installed('--version')
     expect(status).to.equal(0)
-    expect(stdout).to.match(new RegExp(`^homelab/${version.replaceAll('.', '\\.')} `))
+    expect(stdout).to.match(new RegExp(`^homelab/${RegExp.escape(version)} `))
   })
 
   it('the installed program lists its topics', () => {

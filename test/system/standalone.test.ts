@@ -7,6 +7,7 @@ import os from 'node:os'
 import path from 'node:path'
 import {text} from 'node:stream/consumers'
 import {fileURLToPath} from 'node:url'
+import {zstdCompressSync} from 'node:zlib'
 import {expect} from 'chai'
 import {steady} from '../helpers/cli/transcript.js'
 import {ALLOW_SSH} from '../helpers/network/fake-ssh.js'
@@ -15,6 +16,7 @@ import {expectScreens} from '../helpers/terminal/screens.js'
 import {containerFolder} from './container-folder.js'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
+const EMPTY_QCOW2 = Buffer.concat([Buffer.from('514649fb00000003', 'hex'), Buffer.alloc(65_536)])
 
 /** A deployment is killed at every request and command. `STEP=4` tries only every fourth. */
 const STEP = Number(process.env['STEP'] ?? 1)
@@ -53,6 +55,11 @@ describe('the standalone binary', () => {
     try {
       run('vm', 'create', 'web', 'ubuntu-22.04')
       expect(run('vm', 'list', '--jq', 'map(select(.name == "web")) | length').trim()).to.equal('1')
+      // Bun has its own zlib, Temporal and RegExp.escape.
+      fs.writeFileSync(path.join(home, 'disk.qcow2.zst'), zstdCompressSync(EMPTY_QCOW2))
+      run('vm', 'create', 'packed', '--image', './disk.qcow2.zst', '--no-ssh-key', '--yes')
+      expect(run('job', 'next', '--schedule', '12:00', '--json')).to.match(/T12:00:00\+0[12]:00/)
+      expect(run('vm', 'list', '-l', 'name=pack*')).to.contain('packed')
       expect(run('vm', 'create', '--help')).to.contain('USAGE')
       expect(run('__complete', 'homelab', 'vm', 'sho')).to.contain('show')
       expect(run('vm', 'screenshot', 'db', '--to', '-')).to.match(/^.PNG/)

@@ -20,7 +20,7 @@ for (const pveVersion of RELEASES) {
       const {exitCode, result} = await node('show', 'pve1')
       expect(exitCode).to.equal(0)
       expect(result).to.include({node: 'pve1', cpus: 8, cpuSockets: 1, memoryBytes: 32 * 2 ** 30})
-      expect(result.version).to.match(new RegExp(`^${pveVersion.replace('.', '\\.')}\\.`))
+      expect(result.version).to.match(new RegExp(`^${RegExp.escape(pveVersion)}\\.`))
       expect(result.loadAverage).to.have.length(3)
       expect(result.cpuUsage).to.be.within(0, 1)
     })

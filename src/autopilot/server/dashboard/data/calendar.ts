@@ -147,6 +147,6 @@ function firstDueTimes({backup, timeZone}: AutopilotSettings, since: number, now
 
 /** Converts a timestamp to its calendar date in a time zone. The date is returned as midnight UTC, in ms since 1970. */
 function localDay(time: number, timeZone: string): number {
-  const {day, month, year} = clockOf(timeZone)((time - (time % QUARTER_HOUR_MS)) / 1000)
+  const {day, month, year} = clockOf(timeZone)(time / 1000)
   return Date.UTC(year, month - 1, day)
 }

@@ -56,6 +56,11 @@ export const FILES = [
  */
 export async function writeReference(dist, program) {
   const pages = await pagesOf(createRequire(path.join(dist, 'reference.html')), program)
+  for (const {name, sections} of pages.flatMap((page) => [page, ...page.commands])) {
+    const empty = sections.find(({code, rows, text}) => (code ?? rows ?? text).length === 0)
+    if (empty !== undefined) throw new Error(`The manual of ${name} has an empty section: ${empty.header}`)
+  }
+
   const {version} = program.pjson
   fs.writeFileSync(path.join(dist, 'reference.html'), htmlPage(pages, version))
   fs.mkdirSync(path.join(dist, 'man'))

@@ -7,6 +7,7 @@ import {autopilotPage} from './autopilot.mjs'
 import {commandPages, environmentPage, exitCodesPage, readBuild} from './commands.mjs'
 import {configurationJsonSchema, configurationPage} from './configuration.mjs'
 import {httpApiPage, metricsPage} from './daemon.mjs'
+import {refuseEmptySections} from './empty-sections.ts'
 import {guestFilesPage, guestJsonSchemas} from './guest-files.mjs'
 import {jsonFieldsPage} from './json-fields.mjs'
 import {limitsPage} from './limits.mjs'
@@ -35,6 +36,7 @@ export async function generatedDocs() {
 
   const files = {}
   for (const [name, blocks] of Object.entries(pages)) {
+    refuseEmptySections(name, blocks)
     files[`reference/${name}`] = `${[NOTICE, ...blocks].join('\n\n')}\n`
   }
 

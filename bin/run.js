@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 require('./check-node.js')
 const path = require('node:path')
-const {cacheCode, cacheFolder} = require('../dist/cli/process/code-cache.cjs')
+const {cacheCode, cacheFolder} = loadBuild()
 
 process.env.OCLIF_DISABLE_ENGINE_WARNING = '1'
 // oclif switches JSON output on when it finds one of these set to "json"; here only a flag does.
@@ -22,4 +22,17 @@ if (argv[0] === '__complete') {
   require('../dist/cli/completion/complete.cjs').complete(argv.slice(1), path.dirname(__dirname), cacheFolder('names'))
 } else {
   void require('../dist/cli/main.cjs').main(path.dirname(__dirname), argv)
+}
+
+/** npm reports success even if its settings made it skip the `prepare` script, which builds dist. */
+function loadBuild() {
+  try {
+    return require('../dist/cli/process/code-cache.cjs')
+  } catch (error) {
+    if (error.code !== 'MODULE_NOT_FOUND') throw error
+
+    console.error('error: homelab is not built, probably because npm skipped its "prepare" script')
+    console.error('hint: install it again with --ignore-scripts=false. In a clone, run: npm run build')
+    process.exit(1)
+  }
 }

@@ -20,8 +20,9 @@ execFileSync(process.execPath, ['scripts/build/build.mjs', '--types'], {cwd: roo
 const pjson = JSON.parse(fs.readFileSync(path.join(root, 'package.json'), 'utf8'))
 const pages = fs.readdirSync(path.join(root, 'dist/man')).sort()
 pjson.man = pages.map((page) => `dist/man/${page}`)
-// npm 10 runs `prepare` despite --ignore-scripts, and the copy has no sources to build.
+// The copy has no sources to build, and npm warns about a package with install scripts.
 delete pjson.scripts
+delete pjson.allowScripts
 // dist contains these libraries, so npm need not install them.
 delete pjson.dependencies
 // npm accepts provenance only if this names the repository whose workflow publishes the package.
@@ -30,9 +31,8 @@ if (process.env.REPOSITORY_URL) pjson.repository = {type: 'git', url: `git+${pro
 const stage = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-pack-'))
 try {
   // npm selects the packed files from these folders by the `files` field.
-  // Without a filter, Node 22 and 24 crash on Windows if a path is not ASCII.
   for (const name of new Set(pjson.files.map((pattern) => pattern.split('/')[0]))) {
-    fs.cpSync(path.join(root, name), path.join(stage, name), {recursive: true, filter: () => true})
+    fs.cpSync(path.join(root, name), path.join(stage, name), {recursive: true})
   }
 
   fs.writeFileSync(path.join(stage, 'package.json'), `${JSON.stringify(pjson, null, 2)}\n`)

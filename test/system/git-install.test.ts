@@ -55,6 +55,7 @@ describe('the installation from a Git address', function () {
   const registry = lockedRegistry()
   let home: string
   let env: NodeJS.ProcessEnv
+  let installOutput: string
 
   const shell = async (line: string) => (await promisify(execFile)('sh', ['-c', line], {cwd: home, env})).stdout
 
@@ -65,6 +66,8 @@ describe('the installation from a Git address', function () {
       HOME: home,
       PATH: `${home}/.local/bin:${process.env.PATH}`,
       SOURCE: root,
+      // The default of npm 12.
+      npm_config_allow_git: 'none',
       npm_config_audit: 'false',
       npm_config_registry: `http://127.0.0.1:${(registry.address() as AddressInfo).port}`,
       npm_config_update_notifier: 'false',
@@ -74,8 +77,10 @@ describe('the installation from a Git address', function () {
       git init --quiet --bare repository && export GIT_DIR="$HOME/repository" GIT_WORK_TREE="$SOURCE" &&
       git add --all && git -c user.name=Test -c user.email=test@example.org commit --quiet --message Sources`)
 
-    const [line = ''] = /^npm install --global .*git\+.*$/m.exec(read('docs/getting-started/install.md')) ?? []
-    await shell(line.replace(/git\+\S+/, `git+file://${home}/repository`))
+    const [lines = ''] = /^repo=git\+.*\nnpm install .*$/m.exec(read('docs/getting-started/install.md')) ?? []
+    const install = lines.replace(/git\+\S+/, `git+file://${home}/repository`)
+    installOutput = await shell(`${install} 2>&1`)
+    await shell(`${install.replace('~/.local', '~/unbuilt')} --ignore-scripts`)
     fs.rmSync(path.join(home, 'repository'), {recursive: true})
     await shell('homelab simulator start --speed instant')
   })
@@ -86,11 +91,20 @@ describe('the installation from a Git address', function () {
     fs.rmSync(home, {recursive: true, force: true, maxRetries: 10})
   })
 
-  it('the documented line installs a homelab that creates a VM', async () => {
+  it('the documented command installs a homelab that creates a VM', async () => {
     expect(fs.realpathSync((await shell('command -v homelab')).trim())).to.contain(`${home}/.local/lib/`)
     const created = JSON.parse(await shell('homelab proxmox vm create web ubuntu-22.04 --json'))
     expect(created).to.include({name: 'web'})
     expect(await shell('homelab proxmox vm list')).to.contain('web')
+  })
+
+  it('the documented command prints no warning', () => {
+    expect(installOutput.split('\n').filter((line) => /warn/i.test(line))).to.deep.equal([])
+  })
+
+  it('a homelab whose build npm has skipped says how to get one', async () => {
+    const output = await shell('! unbuilt/bin/homelab --version 2>&1')
+    expect(output).to.match(/^error: homelab is not built.*\nhint: .*--ignore-scripts=false/)
   })
 
   it('deploy names the step that builds the binary for the container', async () => {

@@ -61,7 +61,7 @@ async function measure(change, count) {
   const receipt = {id: 'a', run: 'a', time: NOW - 86_400_000, sizeBytes: 1, components}
   const comparing = cpuTimeOf(() =>
     inspect({
-      service: {name: 'photos', paths: ['/srv/photos']},
+      service: {name: 'photos', paths: ['/srv/photos'], exclude: []},
       current: {run: 'b', time: NOW, sizeBytes: 1, components, warnings: [], files: after},
       previous: {receipt, files: before},
       earlier: [receipt],

@@ -12,11 +12,15 @@ import {Service} from '../service.js'
 const RENAME_WAIT_MS = 10_000
 /** The same if its guest is marked as unfinished, so that the client is probably still at work. */
 const UNFINISHED_WAIT_MS = 120_000
+/** For how long after its request a guest may still be in the hands of its client. This includes the time of a clone. */
+const NEW_GUEST_MS = 15 * 60_000
 
 interface Namesake {
   readonly guest: Guest
   /** How long its client may still take to give up the name, in ms. */
   readonly patienceMs: number
+  /** True if homelab has just created the guest, and has not started it. */
+  readonly isNew?: boolean
 }
 
 /**
@@ -54,6 +58,9 @@ export class NameConflicts extends Service {
   /** How long it may take until all but one of these guests have given up their common name, in ms. */
   async patienceFor(guests: readonly Guest[]): Promise<number> {
     const namesakes = await Promise.all(guests.map((guest) => this.confirm(guest, 0)))
+    // A guest that needs no step after its task is never marked as unfinished, although its client may be at work.
+    if (namesakes.some((read) => read.isOk() && read.value?.isNew === true)) return UNFINISHED_WAIT_MS
+
     return Math.max(...namesakes.map((read) => (read.isOk() ? (read.value?.patienceMs ?? RENAME_WAIT_MS) : 0)))
   }
 
@@ -86,8 +93,10 @@ export class NameConflicts extends Service {
     if (origin === undefined) return ok({guest, patienceMs: unmarkedMs})
 
     // A guest is started only after its client has checked the name.
-    const isAtWork = origin.unfinished !== undefined && guest.status !== 'running'
-    return ok({guest, patienceMs: isAtWork ? UNFINISHED_WAIT_MS : RENAME_WAIT_MS})
+    if (guest.status === 'running') return ok({guest, patienceMs: RENAME_WAIT_MS})
+
+    const patienceMs = origin.unfinished === undefined ? RENAME_WAIT_MS : UNFINISHED_WAIT_MS
+    return ok({guest, patienceMs, isNew: this.clock.now() - origin.createdMs < NEW_GUEST_MS})
   }
 }
 

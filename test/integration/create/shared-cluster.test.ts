@@ -180,12 +180,17 @@ describe('jobs that share a cluster', () => {
     })
   })
 
-  it('--if-not-exists waits until the loser of a race has given up the name', async () => {
+  it('--if-not-exists waits until a slow loser of a race has given up the name', async () => {
     await homelab.run('vm create runner ubuntu-22.04')
     await homelab.run('vm create runner ubuntu-22.04 --allow-duplicate')
+    let waitedMs = 0
     const renameLoser = async (ms: number) => {
-      await ask('PUT', `/nodes/${named('runner')[1]?.node ?? 'pve1'}/qemu/105/config`, {name: 'runner-105'})
+      // Longer sleeps are the timers of requests, which must not move the clock.
+      if (ms >= 10_000) return new Promise<void>(() => {})
+
       await sleep(ms)
+      waitedMs += ms
+      if (waitedMs > 30_000) await ask('PUT', '/nodes/pve2/qemu/105/config', {name: 'runner-105'})
     }
 
     const found = await homelab.json('vm create runner ubuntu-22.04 --if-not-exists', {runtime: {sleep: renameLoser}})

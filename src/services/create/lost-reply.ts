@@ -32,8 +32,8 @@ export interface LostRequest extends GuestMark {
   /** The node that has the guest when its task has ended. */
   readonly node: string
   readonly task: ExpectedTask
-  /** When it was first sent, in ms since 1970 by our clock. */
-  readonly sinceMs: number
+  /** When it was first sent, by the server's clock. */
+  readonly sentAt: Date
 }
 
 /** Who has the VMID. Our guest has no `upid` if it is complete, and its task cannot be told from similar ones. */
@@ -67,7 +67,7 @@ export class LostReplies extends Service {
       }
 
       // The tasks are read before the guest, so a task that has ended has written everything.
-      const tasks = await tasksSince(this.pve, request.task, request.sinceMs)
+      const tasks = await tasksSince(this.pve, request.task, {at: request.sentAt})
       if (tasks.isErr()) return err(tasks.error)
 
       // A task that starts after the VMID was taken cannot be creating this guest.

@@ -42,7 +42,7 @@ interface Races {
   /** VMIDs that other clients took first. */
   readonly lost: Set<number>
   /** The requests for the current VMID whose replies were lost. Each of them may still create the guest. */
-  unanswered?: {readonly sinceMs: number; count: number} | undefined
+  unanswered?: {readonly sentAt: Date; count: number} | undefined
 }
 
 /** A creation task that has started. */
@@ -139,6 +139,7 @@ export class NewGuestService extends Service {
   private async send(attempt: Attempt, options: ApplyOptions): Promise<Result<RunningCreation, Failure>> {
     const {creation, races, vmid} = attempt
     const sinceMs = this.clock.now()
+    const sentAt = new Date(this.pve.serverClock.now())
     let sent = await creation.send(vmid)
 
     // A VMID can be taken only once, so repeating the request is harmless.
@@ -149,7 +150,7 @@ export class NewGuestService extends Service {
         const repeat = () => creation.send(vmid).andTee(() => (isUnproved = false))
         sent = await recoverTask(this.pve, creation.task(vmid), repeat, {failed: sent.error, sinceMs}, options)
       } else {
-        races.unanswered ??= {sinceMs, count: 0}
+        races.unanswered ??= {sentAt, count: 0}
         races.unanswered.count++
       }
     }
@@ -207,7 +208,7 @@ export class NewGuestService extends Service {
       return this.retry(attempt, await this.withHiddenConflict(attempt, failed), options)
     }
 
-    const request = {...mark, vmid, node, task: creation.task(vmid), sinceMs: unanswered.sinceMs}
+    const request = {...mark, vmid, node, task: creation.task(vmid), sentAt: unanswered.sentAt}
     const holder = await this.pve.service(LostReplies).holderOf(request, creation.describe(vmid), options)
     if (holder.isErr()) return err(withGuestDetails(holder.error, creation, vmid))
 

@@ -5,6 +5,7 @@ import {LOCK_ATTEMPTS} from '../../domain/task/locks.js'
 import type {TaskSummary} from '../../domain/task/task.js'
 import {parseUpid} from '../../domain/task/upid.js'
 import {homelab, prose} from '../../domain/text/advice.js'
+import type {Moment} from '../../domain/time/moment.js'
 import {isLockTimeout, isVmidTaken} from '../../repositories/failure.js'
 import {TaskRepository} from '../../repositories/node/tasks.js'
 import type {Pve} from '../../repositories/pve.js'
@@ -92,7 +93,7 @@ export async function findLostTask(
   const tasks = pve.repository(TaskRepository)
   for (let attempt = 0; attempt < LOST_TASK_POLLS; attempt++) {
     await pve.clock.sleep(500 * 2 ** attempt, signal)
-    for (const task of await tasksSince(pve, expected, sinceMs).unwrapOr([])) {
+    for (const task of await tasksSince(pve, expected, {agoMs: pve.clock.now() - sinceMs}).unwrapOr([])) {
       const upid = parseUpid(task.upid)
       if (upid === undefined || known?.has(task.upid) === true) continue
       if (isOurs === undefined || (await isOurs((await tasks.log(upid)).unwrapOr([]), task))) return task.upid
@@ -102,13 +103,14 @@ export async function findLostTask(
   return undefined
 }
 
-/** The tasks that a request sent at `sinceMs` may have started, newest first. Other clients may have started them too. */
+/** The tasks that a request may have started, newest first. Other clients may have started them too. */
 export function tasksSince(
   pve: Pve,
   {node, type, vmid}: ExpectedTask,
-  sinceMs: number,
+  sent: Moment,
 ): ResultAsync<TaskSummary[], Failure> {
-  const since = {agoMs: pve.clock.now() - sinceMs + MAX_CLOCK_SKEW_MS}
+  const since =
+    'at' in sent ? {at: new Date(sent.at.getTime() - MAX_CLOCK_SKEW_MS)} : {agoMs: sent.agoMs + MAX_CLOCK_SKEW_MS}
   return pve.repository(TaskRepository).list(node, {...defined({type, vmid}), since})
 }
 

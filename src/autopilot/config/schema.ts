@@ -4,7 +4,7 @@ import {described, optional, titled} from '../../domain/described.js'
 import {parseVmidSpan} from '../../domain/guest/vmid.js'
 import {parseSize} from '../../domain/text/size.js'
 import {isSchedule} from '../../domain/time/schedule.js'
-import {isTimeZone} from '../../domain/time/zone.js'
+import {resolveZone} from '../../domain/time/zone.js'
 import {parseReadBack} from '../backup/catalog/read-back.js'
 import {
   count,
@@ -720,7 +720,7 @@ const common = {
   hypervisor_host: optional(text, 'Short form of `hypervisor.host`.'),
   esxi_hosts: optional(listOf(esxiHostSchema), 'ESXi hosts on which the services of type `esxi` run.'),
   timezone: optional(
-    z.string().check(z.refine(isTimeZone)),
+    z.string().check(z.refine((name) => resolveZone(name) !== undefined)),
     'Time zone (TZ) for all schedules, such as `Europe/Berlin`. Default: the time zone of this machine.',
   ),
   environment: optional(

@@ -3,6 +3,7 @@ import {defined} from '../../domain/defined.js'
 import {parseVmidSpan} from '../../domain/guest/vmid.js'
 import {AUTOPILOT_TEST_VMIDS} from '../../domain/restore-test/test-guest.js'
 import {parseConfigDuration} from '../../domain/time/duration.js'
+import {resolveZone} from '../../domain/time/zone.js'
 import {secretOf, withAbsoluteCaFile, type ConfigContext} from '../core/config-context.js'
 import {secretCommandEnvironment} from '../core/programs/environment.js'
 import {secretsOf, type Plugin} from '../core/programs/plugin.js'
@@ -127,7 +128,7 @@ export function autopilotSettings(
       except: raw.except,
     }),
     deploy: {...DEPLOY_DEFAULTS, ...raw.deploy},
-    timeZone: raw.timezone ?? reading.timeZone,
+    timeZone: (raw.timezone && resolveZone(raw.timezone)) ?? reading.timeZone,
     hasTimeZone: raw.timezone !== undefined,
     environment: raw.environment ?? [],
     programMs: durationMs(raw.program_timeout, 12 * HOUR_MS),

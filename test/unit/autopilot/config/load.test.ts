@@ -107,6 +107,10 @@ describe('the autopilot config file', () => {
     ])
   })
 
+  it('reads an abbreviation as the time zone that it stands for', async () => {
+    expect(expectOk(await load('timezone: JST')).timeZone).to.equal('Asia/Tokyo')
+  })
+
   it('the same keys work under global', async () => {
     const settings = expectOk(await load('global: {backup: {retention_days: 30}, timezone: Europe/Berlin}'))
     expect(settings.timeZone).to.equal('Europe/Berlin')

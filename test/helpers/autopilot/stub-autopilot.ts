@@ -47,7 +47,7 @@ export class StubAutopilot extends Autopilot {
       signal: new AbortController().signal,
       folderUse: 'read',
       catalog: database && new Catalog(database, now),
-      health: database ? new HealthRecords(database) : {last: () => new Map()},
+      health: database ? new HealthRecords(database) : {last: () => new Map(), of: () => undefined},
       connect: async () => fail('unreachable', 'no cluster'),
       login: async () => 'root@pam',
       ssh: async () => undefined,

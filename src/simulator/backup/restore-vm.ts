@@ -181,7 +181,7 @@ async function restore(
   if (contents?.type !== 'qemu') die(`ERROR: file '${path}' does not look like a QemuServer vzdump backup`)
 
   checkIdentity(call, old, contents.config)
-  // The saved devices are only checked in the task, so a refusal leaves the empty VM that reserved the VMID.
+  // The saved devices are only checked in the task, so before 9.3 a refusal leaves an empty VM at the VMID.
   checkSavedDevices(call, {...contents.config, ...overrides})
   checkBridgeAccess(call, {...contents.config, ...overrides})
   const {volumes, writer} = await restoreDisks(call, task, {archive, path, contents, old})

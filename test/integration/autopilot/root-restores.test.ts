@@ -74,10 +74,10 @@ describe('restores of guests that need root', () => {
     expect(output).to.contain('lxc.mount.entry was not restored: /dev/net/tun')
   })
 
-  it('the API leaves an empty VM when a token restores a USB device', async () => {
+  it("the API fails a token's restore of a USB device, and frees the VMID", async () => {
     const archive = await backUp(HOME_ASSISTANT)
     await homelab.run(`api post /nodes/pve1/qemu -d vmid=555 -d archive=${archive} --wait`, {exitCode: 7})
-    expect(guest(555)?.config).to.deep.equal({})
+    expect(guest(555)).to.equal(undefined)
   })
 
   it('a missing bind-mount folder stops a restore before the container does, and fails pct restore', async () => {

@@ -60,7 +60,7 @@ describe('settings that are new in Proxmox VE 9.3', () => {
     } as const
     const created = await pve.service(NewGuestService).submit(createTask(pve, request, 'pve1'), NO_DEADLINE)
     expect(expectOk(created).vmid).to.equal(502)
-    expect(expectOk(await pve.service(VmidPicker).pick(new Set()))).to.equal(503)
+    expect(expectOk(await pve.service(VmidPicker).pick(new Set())).vmid).to.equal(503)
   })
 
   it('a restore and a backup test explain why their VMID is refused', async () => {

@@ -158,6 +158,9 @@ export class Clock {
     }
 
     this.elapsed += Math.max(0, target - this.internal())
+    // The pending check was timed before the jump, and would hold back every timer that is due earlier in real time.
+    this.wake?.cancel()
+    this.wake = undefined
     this.arm()
   }
 

@@ -82,6 +82,17 @@ describe('simulator clock', () => {
     clock.stop()
   })
 
+  it('a running clock fires on time after it was advanced', async () => {
+    const clock = new Clock({kind: 'scaled', factor: 1})
+    const fired = sinon.spy()
+    clock.after(30, () => {})
+    await clock.advance(35)
+    clock.after(1, fired)
+    realTime.tick(1000)
+    expect(fired.called).to.equal(true)
+    clock.stop()
+  })
+
   it('rejects a sleep whose signal aborts, with its reason', async () => {
     const clock = new Clock({kind: 'stepped'})
     const abort = new AbortController()

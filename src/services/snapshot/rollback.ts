@@ -18,20 +18,23 @@ import {
 } from '../../domain/snapshot/limits.js'
 import {seriesText} from '../../domain/snapshot/series.js'
 import {findSnapshotByName, type Snapshot} from '../../domain/snapshot/snapshot.js'
+import {isHaRequest} from '../../domain/task/hand-off.js'
 import {isGuestConsole} from '../../domain/task/locks.js'
 import {homelab, prose, sentences, type Prose} from '../../domain/text/advice.js'
 import {isGuestLockTimeout} from '../../repositories/failure.js'
 import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
 import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
 import {StorageRepository} from '../../repositories/storage/storages.js'
+import {PowerOutcome} from '../guest/power-outcome.js'
 import {PowerService} from '../guest/power.js'
 import {checkCanRestart} from '../guest/quorum.js'
 import {followingMigration} from '../lookup/follow-guest.js'
-import {guestChange} from '../lookup/guests.js'
+import {guestChange, type GuestChange} from '../lookup/guests.js'
 import {type Plan, makePlan, type ApplyOptions} from '../operation/plan.js'
 import {retryIfLocked} from '../operation/repeat.js'
 import {checkDeadline, isTaskStillRunning, reportAnswer, type WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
+import {readHandedWork} from '../task/handed-work.js'
 import {TaskService} from '../task/tasks.js'
 import {SnapshotDeleteService} from './delete.js'
 import {readSnapshotState, listSnapshots, startGuestTask, type SnapshotChange, type SnapshotState} from './shared.js'
@@ -200,7 +203,7 @@ export class SnapshotRollbackService extends Service {
         })
       }
 
-      const settled = await this.#settle(plan, waitOptions)
+      const settled = await this.#settle(plan, upid, waitOptions)
       if (settled.isErr()) return err(wrongStatusAfter(plan, settled.error))
       return ok({...change, status: settled.value, task: task.value})
     })
@@ -293,7 +296,8 @@ export class SnapshotRollbackService extends Service {
    * Waits until the guest has the planned status. The server starts it in a separate task, and reports neither that
    * task nor its failure. If the snapshot includes the memory, the VM is always started.
    */
-  async #settle({guest, run, status}: Rollback, waitOptions: WaitOptions): Promise<Result<string, Failure>> {
+  async #settle(plan: Rollback, upid: string, waitOptions: WaitOptions): Promise<Result<string, Failure>> {
+    const {guest, run} = plan
     const {clock, cluster, guests} = this
     const what = `${guestLabel(guest)} to be ${run ? 'running' : 'stopped'}`
     for (let idlePolls = 0; ; idlePolls++) {
@@ -310,17 +314,27 @@ export class SnapshotRollbackService extends Service {
       if (waitFailure !== undefined) return err(waitFailure)
 
       if (now.isOk() && (!run || idlePolls >= POLLS_BEFORE_START)) {
-        const changed = await this.#power.power(
-          run ? 'start' : 'stop',
-          {...guest, status: status as Guest['status']},
-          {},
-          waitOptions,
-        )
+        const changed = await this.#reachStatus(plan, upid, waitOptions)
         return changed.map((change) => change.status)
       }
 
       if (!hasWaited.value) await clock.sleep(waitOptions.pollIntervalMs ?? POLL_MS, waitOptions.signal)
     }
+  }
+
+  /** Starts or stops the guest, unless the rollback has asked HA to start it. HA takes 10 to 20 seconds for that. */
+  async #reachStatus(
+    {guest, run, status}: Rollback,
+    upid: string,
+    waitOptions: WaitOptions,
+  ): Promise<Result<GuestChange, Failure>> {
+    const start = run ? (await readHandedWork(this.pve, upid).unwrapOr(undefined))?.attempt : undefined
+    if (start === undefined || !isHaRequest(start.type) || start.state === 'failed') {
+      return this.#power.power(run ? 'start' : 'stop', {...guest, status: status as Guest['status']}, {}, waitOptions)
+    }
+
+    const action = {guest, goals: ['running'], what: `start of ${guestLabel(guest)}`, upid: start.upid, haManaged: true}
+    return this.pve.service(PowerOutcome).wait(action, waitOptions)
   }
 
   /** Waits for the task in which the server starts the guest. Returns false if none is running. */

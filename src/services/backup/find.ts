@@ -36,7 +36,15 @@ import {StorageRepository} from '../../repositories/storage/storages.js'
 import {fanOut} from '../operation/fan-out.js'
 import {within} from '../operation/within.js'
 import {Service} from '../service.js'
-import {backupsOf, firstBackupOfGuest, hasVmidOf, ownersInNotes, type OwnBackup, type Owner} from './owners.js'
+import {
+  backupsOf,
+  firstBackupOfGuest,
+  hasVmidOf,
+  ownersInNotes,
+  withoutInheritedNames,
+  type OwnBackup,
+  type Owner,
+} from './owners.js'
 
 const PARALLEL = 4
 
@@ -88,6 +96,11 @@ export class BackupInventoryService extends Service {
     ] as const).andThen(
       ([resources, permissions]) => new ResultAsync(this.collect(resources, places, owners, {permissions, signal})),
     )
+  }
+
+  /** Corrects the `guest` of listed backups whose VMID another guest has now. */
+  withoutInheritedNames(backups: readonly Backup[]): Promise<readonly Backup[]> {
+    return withoutInheritedNames(this.pve, backups)
   }
 
   /** The names of the disabled backup storages, which the other lists leave out. Empty if they cannot be read. */

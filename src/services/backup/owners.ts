@@ -86,6 +86,34 @@ export async function firstBackupOfGuest(
   return firstOwnBackup(pve, {type: guest.type, config: config.value}, backups)
 }
 
+/**
+ * Takes a guest's name off the backups of an earlier guest with its VMID. Only notes with another name are a reason to
+ * check, because that takes two requests for each such name.
+ */
+export async function withoutInheritedNames(pve: Pve, backups: readonly Backup[]): Promise<readonly Backup[]> {
+  const doubtful = backups.filter((backup) => {
+    const noted = nameInNotes(backup)
+    return backup.guest !== undefined && noted !== backup.guest && /^[a-z][a-z\d.-]*$/i.test(noted)
+  })
+  if (doubtful.length === 0) return backups
+
+  const guests = await pve
+    .repository(Inventory)
+    .resources()
+    .map((resources) => resources.guests)
+    .unwrapOr([])
+  const groups = Map.groupBy(doubtful, (backup) => `${backup.vmid} ${nameInNotes(backup)}`)
+  const foreign = await Promise.all(
+    groups.values().map(async (group) => {
+      // A request to an offline node takes up to 20 seconds to fail.
+      const guest = guests.find(({status, vmid}) => vmid === group[0]?.vmid && status !== 'unknown')
+      return guest !== undefined && (await firstBackupOfGuest(pve, guest, group.slice(0, 1))) === undefined ? group : []
+    }),
+  )
+  const inherited = new Set(foreign.flat())
+  return backups.map((backup) => (inherited.has(backup) ? defined({...backup, guest: undefined}) : backup))
+}
+
 /** Finds deleted or nameless guests by the name in the notes of at least one of their backups. */
 export async function ownersInNotes(pve: Pve, backups: readonly Backup[], name: string): Promise<Owner[]> {
   const owners: Owner[] = []

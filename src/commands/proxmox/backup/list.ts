@@ -83,7 +83,7 @@ export default class BackupList extends BaseCommand<WithCreatedAt<Backup>[]> {
     const isInconclusive = chosen.length === 0 && unseen.length + disabled.length > 0
     if (isInconclusive) this.endWith(EXIT_CODES.partial)
 
-    const rows = chosen.map((backup) => withCreatedAt(backup))
+    const rows = (await inventory.withoutInheritedNames(chosen)).map((backup) => withCreatedAt(backup))
     return this.present(rows, {
       columns: backupColumns,
       empty: isInconclusive ? 'cannot tell whether there are backups' : 'no backups found',

@@ -64,7 +64,7 @@ describeAsRoot('Updates of a Compose project to newer tags', () => {
       return {name, owner: [stats.uid, stats.gid], mode: stats.mode, text: stats.isFile() && read(`app/${name}`)}
     })
 
-  it('goes to a broken 1.33.0 and back, with identical files and rows, and then to 1.32.7', async () => {
+  it('goes to a broken 1.33.0 and back, with identical files and rows, and then to 1.32.7 @smoke', async () => {
     configure({backup: true})
     site.write('app/data/photo.jpg', 'cat')
     sql('app/data/app.db', "create table notes (text); insert into notes values ('milk'), ('eggs')")
@@ -106,6 +106,10 @@ describeAsRoot('Updates of a Compose project to newer tags', () => {
     expect((await update).exitCode).to.equal(130)
     expect(read('shared.env')).to.equal(original.replace('1.32.0', '1.33.0'))
 
+    for (const again of ['update photos', 'update photos --newer minor --yes']) {
+      expect(await run(again, 8)).to.contain('autopilot resume')
+    }
+
     await run('resume', 11)
     expect([read('shared.env'), running()]).to.deep.equal([original, docker.image('plain:1.32.0')])
     expect(fs.lstatSync(site.at('app/.env')).isSymbolicLink()).to.equal(true)
@@ -145,6 +149,38 @@ describeAsRoot('Updates of a Compose project to newer tags', () => {
 
     start('store:16.4')
     await expectRefusal('major', 'new major version')
+  })
+
+  it('a newer tag waits for min_age from the first check on', async () => {
+    start('server:1.32.0')
+    configure({}, {min_age: '3d'})
+    await run('update photos --check')
+    expect(await run('update photos --newer patch --yes')).to.match(/nothing installed\s+waiting until .*1\.32\.7/s)
+    expect(running()).to.equal(docker.image('server:1.32.0'))
+
+    site.days += 4
+    await run('update photos --newer patch --yes')
+    expect(running()).to.equal(docker.image('server:1.32.7'))
+  })
+
+  it('an image with a lower version needs --allow-downgrade, under its tag and under a newer one', async () => {
+    const version = () =>
+      docker
+        .run('docker', 'inspect', '--format={{index .Config.Labels "org.opencontainers.image.version"}}', 'web')
+        .trim()
+    docker.publish('moved:2.1', {version: '2.1.5', runs: IDLE})
+    start('moved:2.1')
+    docker.publish('moved:2.1', {version: '2.1.4', runs: IDLE})
+    docker.publish('moved:2.2', {version: '1.0.0', runs: IDLE})
+    const original = read('app/compose.yaml')
+
+    expect(await run('update photos --check')).to.contain('downgrade')
+    expect(await run('update photos --yes', 8)).to.contain('update photos --allow-downgrade')
+    expect(await run('update photos --newer minor --yes', 8)).to.contain('lower than the running 2.1.5')
+    expect([version(), read('app/compose.yaml')]).to.deep.equal(['2.1.5', original])
+
+    await run('update photos --allow-downgrade')
+    expect(version()).to.equal('2.1.4')
   })
 
   it('the schedule waits for min_age, and does not repeat a tag that was rolled back', async () => {

@@ -1,4 +1,5 @@
 import {failure, type Failure} from '../../domain/failure.js'
+import type {SeenTag} from '../../domain/image/newer-tags.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import type {AvailableUpdate} from '../core/settings/update.js'
 import {isLoginRefused} from './package-report.js'
@@ -23,17 +24,24 @@ export function isUnchecked({state}: AvailableUpdate): boolean {
  * Returns a warning for each update that will not be installed automatically, and for each unreachable package source.
  */
 export function skippedUpdateWarnings(found: readonly AvailableUpdate[]): string[] {
-  return found.flatMap(({available, name, newerTags, reason, state}) => {
-    if (newerTags !== undefined && Object.keys(newerTags).length === 0) return []
+  return found.flatMap(({available, name, newerTags, reason, seenTags, state}) => {
+    if (newerTags !== undefined && Object.keys(newerTags).length === 0 && seenTags === undefined) return []
 
     const reasonSuffix = reason === undefined ? '' : `: ${reason}`
     if (state === 'kept back') return [`${name} ${available ?? ''}`.trimEnd() + ` is kept back${reasonSuffix}`]
+    if (state === 'downgrade') return [`${name} ${available ?? ''}`.trimEnd() + ` is a downgrade${reasonSuffix}`]
     if (state === 'refused') return [`${name} ${available ?? ''}`.trimEnd() + ` would lose data${reasonSuffix}`]
     if (state === 'half-installed') return [`${name} is only partly installed${reasonSuffix}`]
     if (state === 'not checked') return [`${name} was not checked${reasonSuffix}`]
     if (state === 'pinned') return [`${name} is pinned to a version${reasonSuffix}`]
     return state === 'out of reach' ? [`cannot read ${name}${reasonSuffix}`] : []
   })
+}
+
+/** Names the highest tag for each reason, as in `not offered: 2.0.0-rc.1 (prerelease)`. */
+export function seenTagsText(seen: readonly SeenTag[] = []): string | undefined {
+  const texts = new Map(seen.map(({reason, tag}) => [reason, `${tag} (${reason})`]))
+  return texts.size === 0 ? undefined : `not offered: ${[...texts.values()].join(', ')}`
 }
 
 /** Returns a failure if package sources could not be read, so that updates may be missing. */

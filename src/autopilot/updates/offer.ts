@@ -1,7 +1,9 @@
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import {rejectedAmong, rejectLastFailure} from '../backup/catalog/rejected-versions.js'
+import type {RunOptions} from '../core/runs/definition.js'
 import type {AvailableUpdate} from '../core/settings/update.js'
+import {withDowngradesAllowed} from './downgrades.js'
 import {isInstallable} from './found.js'
 import {forgetUpdates, recordCheck, recordUnchecked} from './last-check.js'
 import {findUpdates} from './min-age.js'
@@ -9,6 +11,15 @@ import {deleteExpiredRollbackPoints} from './rollback-points.js'
 import type {Change} from './rollback.js'
 import {TagChecks} from './tags/check.js'
 import {chooseScheduledTags, recordedPlan, withTagUpdates, type ChosenTags} from './tags/install.js'
+
+export interface OfferOptions {
+  /** True to also install updates that have not reached the minimum age (`min_age`). */
+  readonly ignoresAge?: boolean
+  /** True to also install images that are older than the running ones. */
+  readonly allowsDowngrade?: boolean
+  /** The tags that `--newer` has left out because of `min_age`. */
+  readonly waitingTags?: readonly AvailableUpdate[] | undefined
+}
 
 /** The updates that a run has found for a service. */
 export interface Offer {
@@ -18,13 +29,15 @@ export interface Offer {
   readonly rejected: readonly AvailableUpdate[]
   /** The versions that have not reached the minimum age (`min_age`). */
   readonly waiting: readonly AvailableUpdate[]
+  /** The images that are left out, because they are older than the running ones. */
+  readonly downgrades: readonly AvailableUpdate[]
   /** All of the above, and those that cannot be installed. */
   readonly found: readonly AvailableUpdate[]
   readonly tags: ChosenTags
 }
 
 /** Finds the updates to install, and records the check. Fails with `refused` if the updater skips the service. */
-export function findOffer(change: Change<never>, ignoresAge: boolean): ResultAsync<Offer, Failure> {
+export function findOffer(change: Change<never, OfferOptions & RunOptions>): ResultAsync<Offer, Failure> {
   const {autopilot, options, target: service, updater} = change
   const {state, timing} = autopilot
   const {name} = service
@@ -36,7 +49,7 @@ export function findOffer(change: Change<never>, ignoresAge: boolean): ResultAsy
     }
 
     const tags = yield* await prepareTags(change)
-    const available = await findUpdates(autopilot, service, updater, ignoresAge)
+    const available = await findUpdates(autopilot, service, updater, options.ignoresAge)
     if (available.isErr()) {
       recordUnchecked(state, name, available.error.message, timing.now())
       return err(available.error)
@@ -45,16 +58,23 @@ export function findOffer(change: Change<never>, ignoresAge: boolean): ResultAsy
     await deleteExpiredRollbackPoints(autopilot, service, updater)
     // Which tag a moved image ends up with is not known yet, so only the next check reports on it.
     const stays = (image: string): boolean => !tags.plan?.images.some(({to}) => to === image)
-    const checked = await autopilot.part(TagChecks).add(service, available.value, updater.registryImages?.filter(stays))
+    const images = {
+      registryImages: updater.registryImages?.filter(stays) ?? [],
+      builtAt: async (image: string) => updater.builtAt?.(image),
+    }
+    const offered = options.allowsDowngrade ? withDowngradesAllowed(available.value) : available.value
+    const checked = await autopilot.part(TagChecks).add(service, offered, images)
     const staying = checked.filter((update) => stays(update.name))
     recordCheck(state, name, staying, timing.now())
 
-    const found = [...withTagUpdates(checked, tags.plan), ...tags.waiting]
+    const found = [...withTagUpdates(checked, tags.plan), ...tags.waiting, ...(options.waitingTags ?? [])]
     const installable = found.filter((update) => isInstallable(update))
     rejectLastFailure(state, name)
     const rejected = options.isScheduled ? rejectedAmong(state, name, installable) : []
     const updates = installable.filter((update) => !rejected.includes(update))
-    return ok({updates, rejected, waiting: found.filter((update) => update.state === 'waiting'), found, tags})
+    const waiting = found.filter((update) => update.state === 'waiting')
+    const downgrades = checked.filter((update) => update.state === 'downgrade')
+    return ok({updates, rejected, waiting, downgrades, found, tags})
   })
 }
 

@@ -6,7 +6,7 @@ import type {Autopilot} from '../core/autopilot.js'
 import {typeLabel, type AutopilotSettings, type ServiceSettings} from '../core/settings/settings.js'
 import {NEEDS_OWN_KEY, type AvailableUpdate} from '../core/settings/update.js'
 import {serviceSubject} from '../problems/subject.js'
-import {isInstallable, skippedUpdateWarnings} from './found.js'
+import {isInstallable, seenTagsText, skippedUpdateWarnings} from './found.js'
 import {lastCheck} from './last-check.js'
 import {lastNodeChecks, type NodeCheck} from './nodes/check.js'
 import {nodeRebootSubject} from './nodes/reboots.js'
@@ -99,12 +99,13 @@ export function summaryOf(name: string, type: string, found: readonly AvailableU
   const skipped = skippedUpdateWarnings(
     found.filter(({newerTags, state}) => state !== 'pinned' || newerTags === undefined),
   )
+  const seen = found.map(({name: image, seenTags}) => seenTags && `${image}: ${seenTagsText(seenTags)}`)
   return {
     ...empty,
     updates: pending.length,
     names: pending.map((update) => update.name),
     newerTags: compact(found.map((update) => newerTagsText(update))),
-    notes: compact([waiting > 0 && `${waiting} waiting for min_age`, ...skipped]),
+    notes: compact([waiting > 0 && `${waiting} waiting for min_age`, ...skipped, ...seen]),
   }
 }
 

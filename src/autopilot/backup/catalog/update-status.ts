@@ -46,7 +46,7 @@ function wasSkipped({outcome, result}: ServiceStep<'update'>): boolean {
 }
 
 /** Returns the run that was interrupted in the middle of a service's last change, before the given run. */
-export function unfinishedUpdateRun(state: AutopilotState, service: string, before: string): string | undefined {
+export function unfinishedUpdateRun(state: AutopilotState, service: string, before?: string): string | undefined {
   const step = lastChange(state, service, before)
   return step !== undefined && isMidChange(step) ? step.run : undefined
 }

@@ -1,10 +1,6 @@
 import type {Result} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 
-export const TAG_LEVELS = ['patch', 'minor', 'major'] as const
-/** The largest step that a tag may take. Each level includes those before it. */
-export type TagLevel = (typeof TAG_LEVELS)[number]
-
 /** A Compose service that gets another tag. `from` and `to` are full image names. */
 export interface ImageMove {
   readonly part: string
@@ -37,8 +33,8 @@ export interface TagSearch {
   readonly obstacles: readonly Failure[]
 }
 
-/** Returns the tags that the image of a Compose service may move to, the newest first. */
-export type TagOffers = (part: string, image: string) => PromiseLike<Result<readonly string[], Failure>>
+/** Returns the tags that an image may move to, the newest first. */
+export type TagOffers = (image: string) => PromiseLike<Result<readonly string[], Failure>>
 
 /** Changes the image tags in the files of a project. Every method fails with `refused` for a distrusted project. */
 export interface TagEditor {

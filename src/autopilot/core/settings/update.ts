@@ -1,6 +1,6 @@
 import type {Result} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
-import type {NewerTags} from '../../../domain/image/newer-tags.js'
+import type {NewerTags, SeenTag} from '../../../domain/image/newer-tags.js'
 import type {Prose} from '../../../domain/text/advice.js'
 import {counted} from '../../../domain/text/lines.js'
 import type {Plugin} from '../programs/plugin.js'
@@ -151,9 +151,11 @@ export function lacksUpdateCheck(update: UpdateSettings | undefined): boolean {
 /**
  * Why an update cannot simply be installed. `half-installed` means that the package needs repair. `out of reach` means
  * that a package source was unreachable, so updates may be missing. `waiting` means that the version is more recent
- * than the `min_age` setting allows. `refused` means that the update would lose data.
+ * than the `min_age` setting allows. `refused` means that the update would lose data. `downgrade` means that an image
+ * is older than the running one.
  */
 type UpdateState =
+  | 'downgrade'
   | 'half-installed'
   | 'kept back'
   | 'not checked'
@@ -185,6 +187,8 @@ export interface AvailableUpdate {
   readonly imageId?: string
   /** The newer tags of a `pinned` image. Empty if it has none, and absent if they were not looked up. */
   readonly newerTags?: NewerTags
+  /** The higher tags of a `pinned` image that are not offered, with the reason. */
+  readonly seenTags?: readonly SeenTag[]
 }
 
 /** When a version of a package, image or program was first seen. */
@@ -330,6 +334,8 @@ export interface Updater extends Installer, RollbackProvider {
   lacksHealthCheck?(checks: readonly HealthCheck[]): Promise<boolean>
   /** The names of the images that the last call of `available` found to come from a registry. */
   readonly registryImages?: readonly string[]
+  /** Returns when the image that runs under a name was built, in ms since 1970, or undefined if that is unknown. */
+  builtAt?(image: string): PromiseLike<number | undefined>
   /** True if the service is a guest that is known to be powered off. */
   isStopped?(): Promise<boolean>
   /** The type of health check to skip after `probe`, because it would report a container that was stopped on purpose. */

@@ -13,6 +13,7 @@ import {defined} from '../../../domain/defined.js'
 /** One entry of `docker image inspect`. */
 export const inspectedImageSchema = z.object({
   Id: z.string(),
+  Created: z.nullish(z.string()),
   Config: z.nullish(
     z.object({
       Labels: z.nullish(z.record(z.string(), z.string())),

@@ -1,18 +1,21 @@
 /** Adds newer tags to the result of an update check. They are only reported, so they never count as available updates. */
 
 import {err, ok, type Result, type ResultAsync} from 'neverthrow'
+import {compact} from '../../../domain/compact.js'
 import {fail, type Failure} from '../../../domain/failure.js'
-import type {NewerTags} from '../../../domain/image/newer-tags.js'
+import {offersUpTo, type NewerTags, type TagVerdicts} from '../../../domain/image/newer-tags.js'
 import type {ImageReference} from '../../../domain/image/reference.js'
 import {isLoopbackHost} from '../../../domain/shell/simulation.js'
 import {parseSshAddress} from '../../../domain/shell/ssh-address.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
-import type {AvailableUpdate} from '../../core/settings/update.js'
+import type {AvailableUpdate, Updater} from '../../core/settings/update.js'
 import {StoredValue} from '../../core/state/stored-value.js'
 import {Outbox} from '../../notifications/outbox.js'
+import {seenTagsText} from '../found.js'
 import {findNewerTags, versionedReference} from './lookup.js'
 import {isOnLoopback} from './registry-session.js'
+import {sightTags} from './sightings.js'
 
 const MAX_ANNOUNCED = 200
 
@@ -21,34 +24,39 @@ const ANNOUNCED = new StoredValue<readonly string[]>('announced-tags')
 
 export class TagChecks {
   /** The first lookup of each repository that the user has asked for. Projects that share one use its answer. */
-  readonly #refreshes = new Map<string, ResultAsync<NewerTags, Failure>>()
+  readonly #refreshes = new Map<string, ResultAsync<TagVerdicts, Failure>>()
 
   constructor(private readonly autopilot: Autopilot) {}
 
   /**
    * Returns the result of a check with the newer tags of its images. If those are unknown, an image is `not checked`.
-   * @param images the service's images that come from a registry
    * @param isFresh true to ask the registries although they were asked today
    */
   async add(
     service: ServiceSettings,
     found: readonly AvailableUpdate[],
-    images: readonly string[] = [],
+    updater: Pick<Updater, 'builtAt' | 'registryImages'>,
     isFresh = false,
   ): Promise<readonly AvailableUpdate[]> {
     const {settings} = this.autopilot
     const isPinned = (image: string): boolean => found.some((entry) => entry.name === image && entry.state === 'pinned')
     const entries: AvailableUpdate[] = []
-    for (const image of settings.updates.checksTags === false ? [] : images) {
+    for (const image of settings.updates.checksTags === false ? [] : (updater.registryImages ?? [])) {
       const reference = versionedReference(image)
       if (reference === undefined) continue
 
-      const newer = await this.#lookUp(service, image, reference, isFresh)
-      if (newer.isErr()) {
-        entries.push({name: image, state: 'not checked', reason: `newer tags are unknown: ${newer.error.message}`})
-      } else if (isPinned(image) || tagsOf(newer.value).length > 0) {
-        entries.push({name: image, state: 'pinned', reason: newerTagsText(newer.value), newerTags: newer.value})
+      const verdicts = await this.#lookUp(service, image, reference, {isFresh, updater})
+      if (verdicts.isErr()) {
+        entries.push({name: image, state: 'not checked', reason: `newer tags are unknown: ${verdicts.error.message}`})
+        continue
       }
+
+      const {offered, seen} = verdicts.value
+      if (tagsOf(offered).length > 0) sightTags(this.autopilot, service.name, image, tagsOf(offered))
+      if (!isPinned(image) && tagsOf(offered).length === 0 && seen.length === 0) continue
+
+      const reason = compact([newerTagsText(offered), seenTagsText(seen)]).join('; ') || 'no newer tag'
+      entries.push({name: image, state: 'pinned', reason, newerTags: offered, ...(seen.length > 0 && {seenTags: seen})})
     }
 
     const replaced = new Set(entries.map(({name}) => name))
@@ -74,16 +82,16 @@ export class TagChecks {
     service: ServiceSettings,
     image: string,
     reference: ImageReference,
-    isFresh: boolean,
-  ): Promise<Result<NewerTags, Failure>> {
+    {isFresh, updater}: {readonly isFresh: boolean; readonly updater: Pick<Updater, 'builtAt'>},
+  ): Promise<Result<TagVerdicts, Failure>> {
     const reachable = checkSameRegistry(service, reference)
     if (reachable.isErr()) return err(reachable.error)
 
     const repository = `${reference.registry}/${reference.repository}`
     const refresh = isFresh ? this.#refreshes.get(repository) : undefined
-    if (refresh !== undefined) return refresh.andThen(() => findNewerTags(this.autopilot, image))
+    if (refresh !== undefined) return refresh.andThen(() => findNewerTags(this.autopilot, image, {updater}))
 
-    const lookup = findNewerTags(this.autopilot, image, {isFresh})
+    const lookup = findNewerTags(this.autopilot, image, {isFresh, updater})
     if (isFresh) this.#refreshes.set(repository, lookup)
     return lookup
   }
@@ -100,11 +108,11 @@ function isRemote(service: ServiceSettings): boolean {
   return host !== undefined && !isLoopbackHost(parseSshAddress(host.destination).host)
 }
 
-function tagsOf({major, minor, patch}: NewerTags = {}): string[] {
-  return [patch, minor, major].filter((tag) => tag !== undefined)
+function tagsOf(offered: NewerTags = {}): string[] {
+  return offersUpTo('major', offered)
 }
 
-function newerTagsText(newer: NewerTags = {}): string {
+function newerTagsText(newer: NewerTags = {}): string | undefined {
   const texts = Object.entries(newer).map(([level, tag]) => `${String(tag)} (${level})`)
-  return texts.length === 0 ? 'no newer tag' : `newer tags: ${texts.join(', ')}`
+  return texts.length === 0 ? undefined : `newer tags: ${texts.join(', ')}`
 }

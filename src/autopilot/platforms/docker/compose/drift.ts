@@ -8,7 +8,7 @@ import type {Programs} from '../../../core/programs/program.js'
 import {runOnHost} from '../../../core/programs/sudo.js'
 import {parseDockerJson} from '../containers.js'
 import {isKeptName} from '../image-names.js'
-import {parseComposeFile} from './config.js'
+import {parseComposeFile, variablesIn} from './config.js'
 import {filesToRead} from './invocations.js'
 import {containersOf, type ComposeProject} from './project.js'
 import {isSystemPath, serviceMounts, type Container, type ServiceMount} from './types.js'
@@ -127,10 +127,7 @@ function undefinedVariables(
     const definitions = envFiles.map(({text}) => text).join('\n')
     const known = new Set(definitions.match(/(?<=^(?:export )?)\w+(?= *[:=])/gm))
     const firstUndefined = (value: unknown): string | undefined =>
-      String(value)
-        .replaceAll('$$', '')
-        .match(/(?<=\$\{?)[A-Za-z_]\w*/g)
-        ?.find((variable) => !known.has(variable))
+      variablesIn(String(value)).find((variable) => !known.has(variable))
 
     const found = new Map<string, string | undefined>()
     for (const {text} of files) {

@@ -1,12 +1,13 @@
 import {okAsync, ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
+import {parseBuildTime} from '../../../../domain/image/downgrade.js'
 import {shellScript} from '../../../../domain/shell/script.js'
 import {trimmedLines} from '../../../../domain/text/lines.js'
 import type {Programs} from '../../../core/programs/program.js'
 import type {RemoteHost} from '../../../core/programs/remote-host.js'
 import {inspectImages, runDocker} from '../containers.js'
 import {identifyImage, isTag, type ImageSource} from '../image-identity.js'
-import type {ImageVersions} from './image-age.js'
+import type {ImageBuilds} from './image-age.js'
 import keepOnly from './keep-only.sh'
 
 /** Shell script that prints exactly one line for each Docker image: its ID, or nothing if the image does not exist. */
@@ -17,8 +18,6 @@ const DISCARD = `for id; do
 if [ "$(docker image inspect --format '{{len .RepoTags}}' "$id" 2>/dev/null)" = 0 ]
 then docker image rm "$id" >/dev/null 2>&1 || true; fi; done`
 const KEEP_ONLY = shellScript([keepOnly])
-
-const VERSION_LABEL = 'org.opencontainers.image.version'
 
 /** Image IDs by image name, such as `nginx:1.27`. */
 export type ImageIds = ReadonlyMap<string, string>
@@ -44,10 +43,13 @@ export class ImageStore {
     })
   }
 
-  /** Returns the version label of each of the images that exists. */
-  versionsOf(ids: readonly string[]): ResultAsync<ImageVersions, Failure> {
+  /** Returns the labels and the date of each of the images that exists. */
+  buildsOf(ids: readonly string[]): ResultAsync<ImageBuilds, Failure> {
     return inspectImages([...new Set(ids)], this.host, this.programs).map(
-      (images) => new Map(images.map(({Config, Id}) => [Id, Config?.Labels?.[VERSION_LABEL]])),
+      (images) =>
+        new Map(
+          images.map(({Config, Created, Id}) => [Id, {labels: Config?.Labels ?? {}, builtAt: parseBuildTime(Created)}]),
+        ),
     )
   }
 

@@ -25,7 +25,7 @@ import {withUsers} from '../power/providers.js'
 import {hostContainers} from '../power/stop-start.js'
 import {stoppedServices} from '../power/stopped-by-hand.js'
 import {baselineOf, StackHealth, testsApplication} from './health.js'
-import {ageImages, describeImage, type ChangedImage} from './image-age.js'
+import {ageImages, describeImage, downgradeReason, type ChangedImage} from './image-age.js'
 import {ImageStore, type ImageIds} from './image-store.js'
 import {digestImages, isUpdatable, outdatedImages, pinnedImages, pullImages, uncheckedImages} from './pull.js'
 import {layerWarnings, lossesOfUpdate, type DataContext} from './replaced-data.js'
@@ -39,7 +39,7 @@ const IMAGE_ID = /^sha256:\w+$/
  * Updates containers to the newest images in their registries. One instance serves one update run, in these steps:
  *
  * 1. `available` pulls the newest images, and leaves the containers alone.
- * 2. `applyAge` holds back images that are younger than `min_age`.
+ * 2. `applyAge` holds back images that are younger than `min_age`, or older than the running ones.
  * 3. `dataLosses` accounts for the data of the containers that would be replaced.
  * 4. `createRollbackPoint` tags the current images.
  * 5. `apply` recreates the containers with the new images.
@@ -119,8 +119,8 @@ export class ImageUpdates implements Updater {
         const outdated = this.#lastCheck?.outdated ?? []
         const seenIds = rule.sightings.map(({version}) => version).filter((id) => IMAGE_ID.test(id))
         const existing = yield* this.#store.idsOf(seenIds)
-        const versions = yield* this.#store.versionsOf([...existing.values(), ...imageIdsOf(outdated)])
-        const {sightings, updates} = ageImages(outdated, versions, rule)
+        const builds = yield* this.#store.buildsOf([...existing.values(), ...imageIdsOf(outdated)])
+        const {sightings, updates} = ageImages(outdated, builds, rule)
         // A pulled image may have to wait for `min_age` before it is installed. Give it its own tag, so that it is not
         // deleted if a newer image is pulled in the meantime.
         const waiting = rule.minAgeMs > 0 ? compact(updates.map(({imageId}) => imageId)) : []
@@ -134,6 +134,18 @@ export class ImageUpdates implements Updater {
   async dataLosses(updates?: readonly AvailableUpdate[]): Promise<Result<readonly DataLoss[], Failure>> {
     const images = updates && new Map(updates.map(({imageId, name}) => [name, imageId]))
     return this.#readServices().andThen(({services}) => this.#lossesOf(services, images))
+  }
+
+  builtAt(image: string): Promise<number | undefined> {
+    return safeTry(
+      async function* (this: ImageUpdates) {
+        const {services} = yield* await this.#stack.read()
+        const containers = yield* await this.#stack.containers()
+        const users = services.filter((service) => service.image === image)
+        const builds = yield* this.#store.buildsOf(compact(users.map(({name}) => currentImageOf(name, containers))))
+        return ok(builds.values().next().value?.builtAt)
+      }.bind(this),
+    ).unwrapOr(undefined)
   }
 
   async baseline(): Promise<Result<Baseline, Failure>> {
@@ -259,7 +271,10 @@ export class ImageUpdates implements Updater {
     )
   }
 
-  /** Returns the images that `available` has pulled. A resumed run has skipped that step, and pulls them now. */
+  /**
+   * Returns the images that `available` has pulled. A resumed run has skipped that step, and pulls them now. It fails
+   * with `refused` if one of those is a downgrade.
+   */
   #newestImages(services: readonly ComposeService[]): ResultAsync<ImageIds, Failure> {
     return safeTry(
       async function* (this: ImageUpdates) {
@@ -267,6 +282,13 @@ export class ImageUpdates implements Updater {
 
         const containers = yield* await this.#stack.containers()
         const {newest} = yield* pullImages(this.#store, services, containers, this.#stack.pullHint)
+        const outdated = outdatedImages(services, containers, newest)
+        const builds = yield* this.#store.buildsOf(imageIdsOf(outdated))
+        for (const image of outdated) {
+          const reason = downgradeReason(image, builds)
+          if (reason !== undefined) return fail('refused', `${image.name} is a downgrade: ${reason}`)
+        }
+
         return ok(newest)
       }.bind(this),
     )
@@ -323,8 +345,8 @@ export class ImageUpdates implements Updater {
 
   #describe(changed: readonly ChangedImage[]): ResultAsync<AvailableUpdate[], Failure> {
     return this.#store
-      .versionsOf(imageIdsOf(changed))
-      .map((versions) => changed.map((image) => describeImage(image, versions)))
+      .buildsOf(imageIdsOf(changed))
+      .map((builds) => changed.map((image) => describeImage(image, builds)))
   }
 }
 

@@ -108,7 +108,7 @@ export function outdatedImages(
   return [...pulled].flatMap(([name, newest]) => {
     const users = services.filter(({image}) => image === name).map((service) => service.name)
     const outdated = containers.find(({image, service = ''}) => users.includes(service) && image !== newest)
-    return outdated === undefined ? [] : [{name, newest, old: outdated.image}]
+    return outdated === undefined ? [] : [{name, newest, old: outdated.image, oldName: outdated.imageName}]
   })
 }
 

@@ -15,7 +15,9 @@ describe('tag lookups in a registry', () => {
   let other: StandInRegistry
   let clock: FakeClock
   let autopilot: StubAutopilot
-  const find = (tag = '1.32.0', isFresh = false) => findNewerTags(autopilot, `${registry.host}/a/b:${tag}`, {isFresh})
+  const judge = (tag: string, options: Parameters<typeof findNewerTags>[2]) =>
+    findNewerTags(autopilot, `${registry.host}/a/b:${tag}`, options)
+  const find = (tag = '1.32.0', isFresh = false) => judge(tag, {isFresh}).map(({offered}) => offered)
   const numbered = (count: number) => Array.from({length: count}, (_, index) => `1.32.${index}`)
 
   beforeEach(async () => {
@@ -31,8 +33,9 @@ describe('tag lookups in a registry', () => {
     registry.pageSize = 2
     expect(expectOk(await find())).to.deep.equal(NEWER)
     expect(registry.requests).to.deep.equal([
-      '/v2/a/b/tags/list?n=1000',
+      'HEAD /v2/a/b/manifests/latest',
       '/token?service=hub&scope=repository:a/b:pull',
+      'HEAD /v2/a/b/manifests/latest Bearer first',
       '/v2/a/b/tags/list?n=1000 Bearer first',
       '/v2/a/b/tags/list?last=1.32.7 Bearer first',
     ])
@@ -74,12 +77,65 @@ describe('tag lookups in a registry', () => {
     expect(expectOk(await find('1.32.0', true))).to.deep.equal({patch: '1.32.9'})
   })
 
-  it('a 429 on a later page fails the whole list, and is not repeated that day', async () => {
+  it('the tags of commits do not count towards the limit', async () => {
+    const commits = Array.from({length: 100_001}, (_, index) => `commit-a${index}`)
+    Object.assign(registry, {tags: [...commits, '1.32.7'], pageSize: 50_000})
+    expect(expectOk(await find())).to.deep.equal({patch: '1.32.7'})
+  })
+
+  it('offers nothing above latest, and follows it within the day', async () => {
+    registry.tags = ['4.8.8.0', '4.9.0.30']
+    registry.images = {latest: '2026-01-01', '4.8.8.0': '2026-01-01', '4.9.0.30': '2026-02-01'}
+    expect(expectOk(await find('4.8.8.0'))).to.deep.equal({})
+
+    registry.tags = [...registry.tags, '4.8.9.0']
+    registry.images = {...registry.images, latest: '2026-03-01', '4.8.9.0': '2026-03-01'}
+    expect(expectOk(await find('4.8.8.0'))).to.deep.equal({patch: '4.8.9.0'})
+    expect(registry.requests.filter((line) => /^\/.*manifests/.test(line))).to.deep.equal([])
+  })
+
+  it('reads the manifests of offers only, and only once for each image', async () => {
+    registry.tags = ['4.6.2', '5.0.0', '5.1.2', '14.3.9']
+    registry.images = {'4.6.2': '2023-12-01', '5.0.0': '2024-09-01', '5.1.2': '2025-07-05', '14.3.9': '2021-11-29'}
+    const options = {isFresh: true, updater: {builtAt: async () => Date.parse('2023-12-01')}}
+    const expected = {offered: {major: '5.1.2'}, seen: [{tag: '14.3.9', level: 'major', reason: 'old build'}]}
+    expect([expectOk(await judge('4.6.2', options)), expectOk(await judge('4.6.2', options))]).to.deep.equal([
+      expected,
+      expected,
+    ])
+    expect(registry.requests.join('\n').match(/(?<=^\/v2\/a\/b\/manifests\/)[\d.]+/gm)).to.deep.equal([
+      '14.3.9',
+      '5.1.2',
+    ])
+
+    registry.images = {...registry.images, '14.3.9': '2027-01-01'}
+    expect(expectOk(await judge('4.6.2', options)).offered).to.deep.equal({major: '14.3.9'})
+  })
+
+  it('a short tag is not behind its own image', async () => {
+    Object.assign(registry, {tags: ['11.4', '11.4.8'], images: {'11.4': '2026-01-01', '11.4.8': '2026-01-01'}})
+    expect(expectOk(await judge('11.4', {}))).to.deep.equal({offered: {}, seen: []})
+  })
+
+  it('one 429 is asked again after its wait, unless that is long', async () => {
+    const busyOnce = (seconds: number): void => {
+      const replies = [{status: 429, headers: {'Retry-After': String(seconds)}}]
+      registry.override = (url) => (url.pathname.endsWith('/list') ? replies.pop() : undefined)
+    }
+
+    const start = clock.now()
+    busyOnce(7)
+    expect([expectOk(await find()), clock.now() - start]).to.deep.equal([NEWER, 7000])
+    busyOnce(3600)
+    expect(expectErr(await find('1.32.0', true)).message).to.contain('rate limit')
+  })
+
+  it('a second 429 on a later page fails the whole list, and is not repeated that day', async () => {
     registry.pageSize = 2
     registry.override = (url) => (url.searchParams.has('last') ? {status: 429} : undefined)
     expect(expectErr(await find()).message).to.contain('rate limit')
     expect(expectErr(await find()).message).to.contain('rate limit')
-    expect(registry.requests).to.have.length(4)
+    expect(registry.requests).to.have.length(6)
   })
 
   it('asks nothing for a tag without a version', async () => {

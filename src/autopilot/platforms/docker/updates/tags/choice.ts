@@ -2,6 +2,8 @@
 
 import {err, ok, Result} from 'neverthrow'
 import {fail, failure, type Failure} from '../../../../../domain/failure.js'
+import {compareNumbers, numbersIn} from '../../../../../domain/image/tag-version.js'
+import type {EngineName} from '../../../../core/settings/database.js'
 import type {ImageMove} from '../../../../core/settings/tag-change.js'
 import {repositoryName} from '../../image-identity.js'
 import {editFor, isLinked, nameOf, type Edit, type Piece} from './source.js'
@@ -17,8 +19,8 @@ export interface Candidate {
   readonly offered: readonly string[]
   /** False if it moves only along with another service, because it does not run. */
   readonly isRunning: boolean
-  /** True if a database server has its files in one of the mounts. */
-  readonly holdsDatabase: boolean
+  /** The database servers that have their files in one of the mounts. */
+  readonly engines: readonly EngineName[]
 }
 
 interface Choice {
@@ -30,8 +32,14 @@ const DATABASE_IMAGE = /(?:^|\/)(?:postgres(?:ql)?|postgis|pgvector|pgvecto-rs|t
 /** For these servers, 10.6 to 10.11 or 8.0 to 8.4 is a major upgrade too. */
 const TWO_PART_MAJOR = /(?:^|\/)(?:mariadb|mysql(?:-server)?|percona(?:-server)?|mongo(?:db)?)$/
 
-/** Moves each image to its newest tag that nothing prevents. The obstacles say why a newer one was left out. */
-export function chooseTags(candidates: readonly Candidate[]): Choice & {readonly obstacles: Failure[]} {
+/**
+ * Moves each image to its newest tag that nothing prevents. The obstacles say why a newer one was left out.
+ * @param mountVariables the variables that name a mount or a volume
+ */
+export function chooseTags(
+  candidates: readonly Candidate[],
+  mountVariables: ReadonlySet<string>,
+): Choice & {readonly obstacles: Failure[]} {
   const moves: ImageMove[] = []
   const edits: Edit[] = []
   const obstacles = new Map<string, Failure>()
@@ -40,11 +48,11 @@ export function chooseTags(candidates: readonly Candidate[]): Choice & {readonly
     for (const tag of offered) {
       if (moves.some(({part}) => part === name)) break
 
-      const choice = moveTogether(candidate, `${repositoryName(image)}:${tag}`, candidates)
+      const choice = moveTogether(candidate, `${repositoryName(image)}:${tag}`, candidates, mountVariables)
       if (choice.isErr()) {
         obstacles.set(choice.error.message, choice.error)
         // Whoever asks for the next major version of a database must not get another one instead.
-        if (isMajorStep(image, tag) && isDatabase(candidate)) break
+        if (differsInFirst(1, image, tag) && isDatabase(candidate)) break
       } else if (!choice.value.moves.some(({part}) => moves.some((move) => move.part === part))) {
         moves.push(...choice.value.moves)
         edits.push(...choice.value.edits)
@@ -55,9 +63,9 @@ export function chooseTags(candidates: readonly Candidate[]): Choice & {readonly
   return {moves, edits, obstacles: [...obstacles.values()]}
 }
 
-/** True if a tag has another first number than an image has now. */
-export function isMajorStep(image: string, tag: string): boolean {
-  return leadingNumbers(tagOf(image), 1) !== leadingNumbers(tag, 1)
+/** True if a tag is a major step for some database server. */
+export function mayBeMajorStep(image: string, tag: string): boolean {
+  return differsInFirst(2, image, tag)
 }
 
 export function digestRefusal(name: string): Failure {
@@ -67,7 +75,12 @@ export function digestRefusal(name: string): Failure {
 }
 
 /** Moves one image, and all that get their tag from the same place. */
-function moveTogether(leader: Candidate, wanted: string, all: readonly Candidate[]): Result<Choice, Failure> {
+function moveTogether(
+  leader: Candidate,
+  wanted: string,
+  all: readonly Candidate[],
+  mountVariables: ReadonlySet<string>,
+): Result<Choice, Failure> {
   const edit = leader.pieces && editFor(leader.pieces, wanted)
   if (edit === undefined) {
     return fail('refused', `cannot find the one place that sets the tag of ${leader.name}, to change it to ${wanted}`, {
@@ -76,6 +89,16 @@ function moveTogether(leader: Candidate, wanted: string, all: readonly Candidate
   }
 
   const {text, variable} = edit.piece
+  if (variable !== undefined && mountVariables.has(variable)) {
+    return fail(
+      'refused',
+      `${variable} sets the tag of ${leader.name} and also names a mount, so ${wanted} would not find its data`,
+      {
+        hint: 'Write the name of that mount without the variable, or give the tag a variable of its own',
+      },
+    )
+  }
+
   // A file that was not read may use the variable too.
   const mayShare = ({image, pieces}: Candidate): boolean =>
     pieces?.some((piece) => isLinked(piece, edit.piece)) ?? (variable !== undefined && image?.includes(text) === true)
@@ -98,8 +121,7 @@ function moveOf(member: Candidate, edit: Edit, leader: Candidate): Result<ImageM
     return fail('refused', message, {hint: 'Wait until both images have that version, or give each its own tag'})
   }
 
-  const parts = TWO_PART_MAJOR.test(repositoryName(from)) ? 2 : 1
-  if (isDatabase(member) && leadingNumbers(tagOf(from), parts) !== leadingNumbers(tagOf(to), parts)) {
+  if (isDatabase(member) && differsInFirst(numbersOfMajor(member), from, tagOf(to))) {
     return fail('refused', `${name} has a database, whose files may not work with the new major version ${to}`, {
       hint: "Follow the database's upgrade notes, and change the tag yourself",
     })
@@ -108,14 +130,20 @@ function moveOf(member: Candidate, edit: Edit, leader: Candidate): Result<ImageM
   return ok({part: name, from, to})
 }
 
-function isDatabase({holdsDatabase, image = ''}: Candidate): boolean {
-  return holdsDatabase || [DATABASE_IMAGE, TWO_PART_MAJOR].some((names) => names.test(repositoryName(image)))
+/** Returns how many numbers make up the major version of a database server. */
+function numbersOfMajor({engines, image = ''}: Candidate): number {
+  return engines.includes('mysql') || TWO_PART_MAJOR.test(repositoryName(image)) ? 2 : 1
+}
+
+function isDatabase({engines, image = ''}: Candidate): boolean {
+  return engines.length > 0 || [DATABASE_IMAGE, TWO_PART_MAJOR].some((names) => names.test(repositoryName(image)))
 }
 
 function tagOf(image: string): string {
   return image.slice(repositoryName(image).length + 1)
 }
 
-function leadingNumbers(tag: string, count: number): string {
-  return (tag.match(/\d+/g) ?? []).slice(0, count).join('.')
+/** True if a tag begins with other numbers than that of an image. */
+function differsInFirst(count: number, image: string, tag: string): boolean {
+  return compareNumbers(numbersIn(tagOf(image)).slice(0, count), numbersIn(tag).slice(0, count)) !== 0
 }

@@ -3,6 +3,7 @@ import {compact} from '../../../../../domain/compact.js'
 import {fail, type Failure} from '../../../../../domain/failure.js'
 import {linkFreePaths, outermost} from '../../../../core/programs/paths.js'
 import type {Programs} from '../../../../core/programs/program.js'
+import type {EngineName} from '../../../../core/settings/database.js'
 import type {ServiceSettings} from '../../../../core/settings/settings.js'
 import type {
   ImageMove,
@@ -18,9 +19,9 @@ import {exclusionTest} from '../../compose/files.js'
 import {containersOf, type ComposeProject} from '../../compose/project.js'
 import type {ComposeLocation, Container} from '../../compose/types.js'
 import {isUpdatable} from '../pull.js'
-import {chooseTags, digestRefusal, isMajorStep, type Candidate} from './choice.js'
+import {chooseTags, digestRefusal, mayBeMajorStep, type Candidate} from './choice.js'
 import {changedMeanwhile, checksumsOf, readSources, replaceFile} from './files.js'
-import {changedLines, editedTexts, editFor, nameOf, traceImages, type Edit} from './source.js'
+import {changedLines, editedTexts, editFor, mountVariables, nameOf, traceImages, type Edit} from './source.js'
 
 type Exclusions = Pick<ServiceSettings, 'exclude' | 'excludedMounts'>
 
@@ -150,31 +151,31 @@ function searchTags(
       const own = containers.filter(({service}) => service === name)
       const isRunning = own.some(({isFinishedJob, status}) => status === 'running' || isFinishedJob || isJob)
       const isLocal = own.some(({imageSource}) => imageSource?.origin === 'local')
-      const found = isUpdatable(image) && !isLocal ? await offers(name, image) : ok([])
+      const found = isUpdatable(image) && !isLocal ? await offers(image) : ok([])
       if (isRunning && found.isErr()) unchecked.push(found.error)
       if (isRunning && image?.includes('@')) unchecked.push(digestRefusal(name))
 
       const offered = found.unwrapOr([])
-      const mayBeMajor = offered.some((tag) => isMajorStep(image ?? '', tag))
-      const holdsDatabase = mayBeMajor && (yield* hasDatabaseServer(own, project, exclusions, programs))
+      const mayBeMajor = offered.some((tag) => mayBeMajorStep(image ?? '', tag))
+      const engines = mayBeMajor ? yield* databaseServers(own, project, exclusions, programs) : []
       const pieces = traced.get(name)
       const isTraced = image === undefined || nameOf(pieces ?? []) === image
-      candidates.push({name, image, pieces: isTraced ? pieces : undefined, offered, isRunning, holdsDatabase})
+      candidates.push({name, image, pieces: isTraced ? pieces : undefined, offered, isRunning, engines})
     }
 
-    const {edits, moves, obstacles} = chooseTags(candidates)
+    const {edits, moves, obstacles} = chooseTags(candidates, await mountVariables(sources))
     const plan = {images: moves, lines: changedLines(edits), checksums: checksumsOf(sources)}
     return ok({obstacles: [...obstacles, ...unchecked], ...(moves.length > 0 && {plan})})
   })
 }
 
 /** SQLite does not count, because it is a part of the application, which migrates it. */
-function hasDatabaseServer(
+function databaseServers(
   containers: readonly Container[],
   {host}: ComposeProject,
   exclusions: Exclusions,
   programs: Programs,
-): ResultAsync<boolean, Failure> {
+): ResultAsync<EngineName[], Failure> {
   const isExcluded = exclusionTest(exclusions)
   const folders = containers
     .flatMap(({mounts}) => mounts)
@@ -182,7 +183,7 @@ function hasDatabaseServer(
     .map(({source}) => source)
   return linkFreePaths(folders, {host, programs})
     .andThen((paths) => findDatabases({host, paths: outermost(paths), exclude: [], excludedPaths: []}, programs))
-    .map((databases) => databases.some(({engine}) => engine !== 'sqlite'))
+    .map((databases) => databases.map(({engine}) => engine).filter((engine) => engine !== 'sqlite'))
 }
 
 function withMoves(project: ComposeProject, moves: readonly ImageMove[]): ComposeProject {

@@ -2,6 +2,7 @@
 
 import type * as Yaml from 'yaml'
 import type {ChangedLine} from '../../../../core/settings/tag-change.js'
+import {parseComposeFile, variablesIn} from '../../compose/config.js'
 import {repositoryName} from '../../image-identity.js'
 
 export interface SourceFile {
@@ -67,6 +68,20 @@ export async function traceImages(
   }
 
   return traced
+}
+
+/** Returns the variables of the env files on which a mount or the name of a volume depends. */
+export async function mountVariables({envFiles, files}: SourceFiles): Promise<Set<string>> {
+  const parsed = await Promise.all(files.map(({text}) => parseComposeFile(text.replace(BOM, ''))))
+  const mounts = parsed.map((file) => [file?.volumes, file?.services.map(([, {volumes}]) => volumes)])
+  const used = new Set(['COMPOSE_PROJECT_NAME', ...variablesIn(JSON.stringify(mounts))])
+  const definitions = envFiles.flatMap((file) => definitionsIn(file))
+  // A value can use only the variables that are defined before it.
+  for (const {end, file, name, start} of definitions.toReversed()) {
+    if (used.has(name)) for (const variable of variablesIn(file.text.slice(start, end))) used.add(variable)
+  }
+
+  return used.intersection(new Set(definitions.map(({name}) => name)))
 }
 
 /** Returns the image name that the pieces spell after some edits. */

@@ -2,6 +2,7 @@ import {expect} from 'chai'
 import {chooseTags, type Candidate} from '../../../../../../../src/autopilot/platforms/docker/updates/tags/choice.js'
 import {
   changedLines,
+  mountVariables,
   nameOf,
   traceImages,
 } from '../../../../../../../src/autopilot/platforms/docker/updates/tags/source.js'
@@ -14,7 +15,7 @@ async function choose(...rows: Row[]) {
   const text = `services:\n${rows.map(([image], index) => `  s${index}:\n    image: ${image}\n`).join('')}`
   const traced = await traceImages(names, {
     files: [{path: 'compose', text}],
-    envFiles: [{path: 'env', text: 'V=1.2.0'}],
+    envFiles: [{path: 'env', text: 'V=1.2.0\nDATA=1.2.0'}],
   })
   const {edits, moves, obstacles} = chooseTags(
     rows.map(([, offered, more], index) => {
@@ -25,10 +26,11 @@ async function choose(...rows: Row[]) {
         pieces,
         offered,
         isRunning: true,
-        holdsDatabase: false,
+        engines: [],
         ...more,
       }
     }),
+    new Set(['DATA']),
   )
   return {
     images: moves.map(({to}) => to),
@@ -57,6 +59,20 @@ describe('the choice of newer tags', () => {
     expect(lines).to.deep.equal(['image: a:${W:-1.1}', 'image: b:${W:-1.1}'])
   })
 
+  it('a variable that also names a mount is not changed', async () => {
+    const {images, refused} = await choose(['a:${DATA}', ['1.3.0']])
+    expect(images).to.deep.equal([])
+    expect(refused).to.contain('DATA sets the tag of s0 and also names a mount')
+  })
+
+  it('finds the variables of mounts and volumes, also through other variables', async () => {
+    const text =
+      'services: {a: {image: "a:$TAG", volumes: ["${FOLDER}:/data", {source: "./$LONG"}]}}\nvolumes: {v: {name: $NAME}}'
+    const env = 'TAG=1\nINNER=1\nFOLDER=./data-${INNER}\nLONG=1\nNAME=1'
+    const found = await mountVariables({files: [{path: 'compose', text}], envFiles: [{path: 'env', text: env}]})
+    expect([...found]).to.have.members(['INNER', 'FOLDER', 'LONG', 'NAME'])
+  })
+
   const BLOCKERS: Readonly<Record<string, Row>> = {
     'lacks the version': ['b:${V}', []],
     'has a digest': ['b:${V}@sha256:abc', []],
@@ -74,7 +90,8 @@ describe('the choice of newer tags', () => {
 
   const DATABASES: readonly (readonly [Row, string[]])[] = [
     [['postgres:16.4', ['17.2', '16.6']], []],
-    [['own:16.4', ['17.2'], {holdsDatabase: true}], []],
+    [['own:16.4', ['17.2'], {engines: ['postgresql']}], []],
+    [['mariadb-aria:10.4.15', ['10.11.5', '10.4.30'], {engines: ['mysql']}], ['mariadb-aria:10.4.30']],
     [['mariadb:10.6.1', ['10.11.2', '10.6.9']], ['mariadb:10.6.9']],
   ]
   for (const [row, expected] of DATABASES) {

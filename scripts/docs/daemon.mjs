@@ -141,7 +141,7 @@ const ROUTES = [
     route: 'GET, POST /push/:secret',
     summary: 'Reports success to the `push` health check of a service.',
     details: [
-      'Push URLs need no `Authorization` header, because each URL contains its own secret. The dashboard page of a service shows the URL for its `push` health check. When a script reports in by requesting its push URL, the daemon answers `ok`. The daemon answers an incorrect push URL with status 404.',
+      'Push URLs need no `Authorization` header, because each URL contains its own secret. `autopilot push-url` prints the URL. When a script reports in by requesting its push URL, the daemon answers `ok`. The daemon answers an incorrect push URL with status 404.',
     ],
   },
   {
@@ -149,6 +149,7 @@ const ROUTES = [
     summary: 'Reports a failure or an exit code to the `push` health check of a service.',
     details: [
       'The result is `fail` or an exit code, as in Healthchecks. Only `0` is a success. As in Uptime Kuma, `?status=down` also reports a failure, with or without a result.',
+      'The results `start` and `log` are accepted, but count neither as a success nor as a failure. The last 300 characters of `?msg=`, or else of the body, are kept as the message. Other parameters are ignored.',
     ],
   },
 ]

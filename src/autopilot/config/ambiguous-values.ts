@@ -6,6 +6,7 @@ import type {ConfigProblem} from '../../config/problem.js'
 import {parseRate} from '../../domain/text/size.js'
 import {parseDuration} from '../../domain/time/duration.js'
 import {unsupportedExclude} from '../backup/unsupported-excludes.js'
+import {incompleteAddresses} from '../notifications/channels/email-addresses.js'
 import type {RawAutopilot, RawService} from './schema.js'
 
 /** The value formats that flags read more strictly than config files do, by their title in the schema. */
@@ -37,6 +38,31 @@ export function excludeProblems(parsed: ParsedFile): ConfigProblem[] {
     // A file in `services.d` has the service at its top.
     return [...unsupportedExcludes(value as RawService, []), ...listed]
   })
+}
+
+/** Finds the senders and recipients of email channels that are no full address. */
+export function addressProblems(parsed: ParsedFile): ConfigProblem[] {
+  return locatedProblems(parsed, (value) => badAddresses(value, []))
+}
+
+function badAddresses(value: unknown, path: readonly PropertyKey[]): Violation[] {
+  if (Array.isArray(value)) return value.flatMap((item, index) => badAddresses(item, [...path, index]))
+  if (typeof value !== 'object' || value === null) return []
+
+  const fields = value as Readonly<Record<string, unknown>>
+  if (!('smtp_host' in fields)) {
+    return Object.entries(fields).flatMap(([key, inner]) => badAddresses(inner, [...path, key]))
+  }
+  return ['from', 'to'].flatMap((key) =>
+    [fields[key] ?? []]
+      .flat()
+      .flatMap((entry) => incompleteAddresses(String(entry)))
+      .map((text) => ({
+        path: [...path, key],
+        message: `"${text}" is not an email address`,
+        remedy: 'write it as name@example.org',
+      })),
+  )
 }
 
 function unsupportedExcludes(service: RawService, path: readonly PropertyKey[]): Violation[] {

@@ -33,6 +33,11 @@ export function definesService(text: string, name: string): boolean {
  */
 export function insertSetting(text: string, {keys, service, value}: Insertion): Result<string, Failure> {
   const before = yamlValues(text)
+  const isEmpty = before.length <= 1 && before.every((document) => document === null || document === undefined)
+  if (isEmpty && service === undefined) {
+    return ok(`${text.replace(/(?<=[^\n])$/, '\n')}${blockLines(keys, value).join('\n')}\n`)
+  }
+
   const parent = service === undefined ? sectionPath(before, keys[0]!) : servicePath(before, service)
   if (parent !== undefined) {
     const [index, ...path] = [...parent, ...keys]

@@ -29,7 +29,7 @@ import {CHECKS} from '../platforms/check-kinds.js'
 import {esxiProblems} from '../platforms/esxi/config.js'
 import {PRESET_NAMES} from '../platforms/files/presets.js'
 import {SERVICES} from '../platforms/service-kinds.js'
-import {excludeProblems, unitProblems, type ParsedFile} from './ambiguous-values.js'
+import {addressProblems, excludeProblems, unitProblems, type ParsedFile} from './ambiguous-values.js'
 import {exportService} from './bundle-service.js'
 import {unusedExcept} from './guest-services.js'
 import {keyMatchesRemedy} from './key-help.js'
@@ -284,6 +284,7 @@ function ambiguousValues(
   }))
   return [
     ...unitProblems(ofMain, autopilotSchema),
+    ...addressProblems(ofMain),
     ...ofServices.flatMap((parsed) => unitProblems(parsed, serviceSchema)),
     ...[ofMain, ...ofServices].flatMap((parsed) => excludeProblems(parsed)),
   ]

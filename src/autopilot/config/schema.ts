@@ -370,7 +370,10 @@ const backup = z.strictObject({
 const maintenanceWindow = z.strictObject({
   schedule: described(schedule, 'Start of the maintenance window, such as `sun 03:00`.'),
   duration: described(duration, 'Length of the maintenance window.'),
-  services: optional(words, 'Services that the maintenance window covers. Default: everything that is monitored.'),
+  services: optional(
+    words,
+    'Services and nodes that the maintenance window covers. Default: everything that is monitored.',
+  ),
 })
 
 const monitoring = z.strictObject({

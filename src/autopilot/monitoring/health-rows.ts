@@ -1,6 +1,6 @@
 import {defined} from '../../domain/defined.js'
 import type {Prose} from '../../domain/text/advice.js'
-import type {HealthState, Health} from '../core/settings/health.js'
+import {AWAITS_REPORT, type HealthState, type Health} from '../core/settings/health.js'
 import {serviceOf, SPACE} from '../core/settings/monitored.js'
 import type {ServiceChecks} from '../core/settings/settings.js'
 import {isOutage, type Problem} from '../problems/problem.js'
@@ -20,6 +20,8 @@ export interface HealthRow {
   readonly responseMs?: number
   /** The fraction of health checks that passed in the last 30 days, from 0 to 1. */
   readonly uptime?: number
+  /** When the script of a `push` check has last reported. */
+  readonly reportedAt?: string
 }
 
 const ORDER: readonly HealthRow['state'][] = [
@@ -31,6 +33,7 @@ const ORDER: readonly HealthRow['state'][] = [
   'warning',
   'maintenance',
   'stopped',
+  'waiting',
   'up',
 ]
 
@@ -41,7 +44,12 @@ export function healthRows(checked: readonly Health[], uptime: ReadonlyMap<strin
       name,
       state: (SPACE.has(kind) || kind === 'certificate') && state !== 'up' && state !== 'unknown' ? 'warning' : state,
       since: new Date(since).toISOString(),
-      ...defined({problem, cause: cause?.name, responseMs, uptime: uptime.get(name)}),
+      ...defined({
+        problem: state === 'waiting' ? AWAITS_REPORT : problem,
+        cause: cause?.name,
+        responseMs,
+        uptime: uptime.get(name),
+      }),
     }))
     .sort((a, b) => ORDER.indexOf(a.state) - ORDER.indexOf(b.state))
 }

@@ -3,7 +3,7 @@ import {CLOCK_TOLERANCE_MS} from '../../domain/time/clock.js'
 import {nextScheduled} from '../../domain/time/schedule.js'
 import {checkText, isInconclusive, type CheckProblem} from '../core/settings/check-outcome.js'
 import type {ContainerNews, SeenContainer} from '../core/settings/crashes.js'
-import type {Health, MaintenanceWindow} from '../core/settings/health.js'
+import {mayWork, type Health, type MaintenanceWindow} from '../core/settings/health.js'
 import {monitored, type Monitored} from '../core/settings/monitored.js'
 import type {NextStep, ProblemEvent} from '../core/settings/notification.js'
 
@@ -26,6 +26,8 @@ export interface Observation extends Monitored {
   readonly isExpected?: boolean
   /** Set if the service is stopped on purpose. There is no `problem` then. */
   readonly isStopped?: true
+  /** Set if nothing says yet whether the service works. There is no `problem` then. */
+  readonly isWaiting?: true
   /** Set if the result only repeats that of checks which were not due. It then counts neither way. */
   readonly isRepeated?: true
   /** The `failure_threshold` of the check that has failed. */
@@ -76,8 +78,7 @@ export function evaluateHealth(
     if (result?.isStopped) return true
     if (result !== undefined) return result.problem !== undefined && !isUnchecked(result)
 
-    const {state = 'up'} = before.get(name) ?? {}
-    return state !== 'up' && state !== 'unknown'
+    return !mayWork(before.get(name)?.state)
   }
 
   /**
@@ -137,7 +138,7 @@ function next(
     return count >= rules.successThreshold && !isLooping ? {state: 'up', count: 0} : {state: 'down', count}
   }
 
-  if (problem === undefined) return {state: 'up', count: 0}
+  if (problem === undefined) return {state: observation.isWaiting ? 'waiting' : 'up', count: 0}
   // Do not count failed health checks during maintenance or while a dependency is down. This gives the service time to
   // start afterwards.
   if (root.isExpected || rules.inMaintenance(observation) || rules.inMaintenance(root)) {

@@ -1,8 +1,9 @@
 import type {Context, Hono} from 'hono'
 import {streamSSE} from 'hono/streaming'
-import type {Result} from 'neverthrow'
+import {ok, type Result} from 'neverthrow'
+import * as z from 'zod/mini'
 import {defined} from '../../domain/defined.js'
-import {failure, type Failure} from '../../domain/failure.js'
+import {fail, type Failure} from '../../domain/failure.js'
 import {jsonOutput} from '../../domain/text/suggestions.js'
 import {withCreatedAt, withWholeSeconds} from '../../domain/time/output.js'
 import type {Autopilot} from '../core/autopilot.js'
@@ -18,6 +19,12 @@ import type {Site} from './dashboard/site.js'
 import {Metrics} from './metrics.js'
 
 const HEARTBEAT_MS = 15_000
+
+/** No list means all services, so a misspelled key or an empty list must not pass for none. */
+const runRequestSchema = z.strictObject({
+  kind: z.string(),
+  services: z.optional(z.array(z.string()).check(z.minLength(1))),
+})
 
 /** The data sources that the dashboard's pages and its JSON API share. */
 export interface DataSources {
@@ -57,12 +64,7 @@ export function addApi(app: Hono, autopilot: Autopilot, site: Site, sources: Dat
   })
   app.post('/api/v1/runs', async (c) => {
     const request = parseRunRequest(await c.req.json().catch(() => undefined))
-    if (request === undefined) {
-      const hint = 'Send a JSON object such as {"kind": "backup", "services": ["db"]}'
-      return refuse(c, failure('usage', 'cannot start a run: the request body is invalid', {hint}))
-    }
-
-    const started = site.start(request.kind, request.services)
+    const started = request.andThen(({kind, services}) => site.start(kind, services))
     return started.isOk() ? c.json({run: started.value}, 202) : refuse(c, started.error)
   })
   app.get('/api/v1/transfers', (c) => json(c, facts.transfers()))
@@ -102,14 +104,15 @@ function streamChanges(c: Context, changes: Changes): Response {
   })
 }
 
-function parseRunRequest(body: unknown): {readonly kind: string; readonly services: readonly string[]} | undefined {
-  if (typeof body !== 'object' || body === null) return undefined
+function parseRunRequest(
+  body: unknown,
+): Result<{readonly kind: string; readonly services: readonly string[]}, Failure> {
+  const parsed = runRequestSchema.safeParse(body)
+  if (parsed.success) return ok({kind: parsed.data.kind, services: parsed.data.services ?? []})
 
-  const {kind, services} = body as Record<string, unknown>
-  if (typeof kind !== 'string') return undefined
-  if (services === undefined) return {kind, services: []}
-
-  // Reject a request with an explicitly empty list of services, because the daemon would treat it as "all services".
-  const isList = Array.isArray(services) && services.length > 0 && services.every((name) => typeof name === 'string')
-  return isList ? {kind, services} : undefined
+  const unknown = parsed.error.issues.find((issue) => issue.code === 'unrecognized_keys')?.keys[0]
+  const problem = unknown === undefined ? 'is invalid' : `has the unknown key ${JSON.stringify(unknown.slice(0, 100))}`
+  return fail('usage', `cannot start a run: the request body ${problem}`, {
+    hint: 'Send a JSON object such as {"kind": "backup", "services": ["db"]}',
+  })
 }

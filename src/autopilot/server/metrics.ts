@@ -164,7 +164,7 @@ export class Metrics {
     return {
       service_up: services.map(({health, labels}) => [
         labels,
-        health === undefined || health === 'stopped' ? undefined : Number(health === 'up'),
+        health === undefined || health === 'stopped' || health === 'waiting' ? undefined : Number(health === 'up'),
       ]),
       service_uptime_ratio: services.map(({labels, uptime}) => [labels, uptime]),
       service_response_seconds: services.map(({labels, responseMs}) => [labels, scaled(responseMs, 1 / 1000)]),

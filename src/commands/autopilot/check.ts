@@ -1,6 +1,8 @@
 import {Args} from '@oclif/core'
 import {reviewGuestDisks} from '../../autopilot/backup/guest-disks.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
+import {pushServices} from '../../autopilot/monitoring/checks/push.js'
+import {lastReport} from '../../autopilot/monitoring/checks/reports.js'
 import {haErrors} from '../../autopilot/monitoring/ha.js'
 import {
   healthRows,
@@ -52,7 +54,11 @@ export default class AutopilotCheck extends AutopilotCommand {
 
     await this.deliver(autopilot)
     const uptime = health.uptime(this.runtime.now() - MONTH_MS, this.runtime.now())
-    const results = healthRows(argv.length === 0 ? checked : resultsAbout(chosen, checked), uptime)
+    const pushed = pushServices(settings)
+    const results = healthRows(argv.length === 0 ? checked : resultsAbout(chosen, checked), uptime).map((row) => {
+      const report = pushed.includes(row.name) ? lastReport(autopilot.state, row.name) : undefined
+      return report === undefined ? row : {...row, reportedAt: report.reportedAt}
+    })
     const open = ledger
       .open()
       .filter(({subject}) => argv.length === 0 || chosen.some(({name}) => name === subject.service))
@@ -69,6 +75,7 @@ export default class AutopilotCheck extends AutopilotCommand {
         {key: 'responseMs', header: 'RESPONSE', format: (ms) => `${String(ms)} ms`, align: 'right'},
         {key: 'uptime', format: asPercent, align: 'right'},
         {key: 'since', format: asTime},
+        {key: 'reportedAt', header: 'LAST REPORT', format: asTime, default: rows.some(({reportedAt}) => reportedAt)},
         {key: 'cause'},
         {key: 'problem', isText: true, isFootnote: true},
       ],

@@ -91,7 +91,9 @@ export default class AutopilotRename extends EntryCommand {
     state.renameService(from, to)
     const checks = settings.monitoring.services.find(({name}) => name === from)?.checks ?? []
     if (checks.some(({type}) => type === 'push')) {
-      await this.warning(`the URL of the push check has changed. The dashboard page of ${to} shows the new one`)
+      await this.warning(
+        prose`the URL of the push check has changed. To print the new one: ${homelab`autopilot push-url ${to}`}`,
+      )
     }
 
     const folderNote =

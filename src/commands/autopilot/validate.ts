@@ -5,8 +5,10 @@ import {immutabilityWarning} from '../../autopilot/cli/output/findings.js'
 import {readableCopyWarnings} from '../../autopilot/cli/output/readable-copies.js'
 import {checkUnambiguous} from '../../autopilot/config/load.js'
 import {checkPlugins} from '../../autopilot/config/plugins.js'
+import type {Autopilot} from '../../autopilot/core/autopilot.js'
 import {NO_CHANNEL} from '../../autopilot/core/settings/notification.js'
 import {pluginsOf} from '../../autopilot/core/settings/settings.js'
+import {otherNamesInWindows, unmatchedWindowWarnings} from '../../autopilot/monitoring/maintenance.js'
 import {AllGuests} from '../../autopilot/platforms/proxmox/all-guests.js'
 import {Survival} from '../../autopilot/restore/survival/survival.js'
 import {validateOnline} from '../../autopilot/setup/validate-online.js'
@@ -57,6 +59,10 @@ export default class AutopilotValidate extends AutopilotCommand {
     }
 
     if (!flags.online || autopilot === undefined) {
+      if (otherNamesInWindows(settings).length > 0) {
+        await this.warnAboutWindows(autopilot ?? (await this.open('read')), false)
+      }
+
       const forecasts = autopilot === undefined ? [] : await forecastDestinations(autopilot)
       const destinations = forecasts.filter(({download}) => download !== undefined)
       const valid = `${file} is valid: ${counted(services.length, 'service')}, ${counted(channels.length, 'channel')}`
@@ -67,9 +73,15 @@ export default class AutopilotValidate extends AutopilotCommand {
     if (settings.guests !== undefined) this.unwrap(await autopilot.part(AllGuests).refresh(await autopilot.cluster()))
 
     await this.warnAboutUnlistedGuests(autopilot)
+    if (otherNamesInWindows(settings).length > 0) await this.warnAboutWindows(autopilot, true)
+
     const {checked, details, isValid, lines} = await validateOnline(this, autopilot)
     const exitCode = isValid ? 0 : EXIT_CODES['check-failed']
     const shown = showResults(this, checked, checked.length, {text: joinProse(lines, '\n')}, {exitCode})
     return {...summary, ...details, ...shown}
+  }
+
+  private async warnAboutWindows(autopilot: Autopilot, isOnline: boolean): Promise<void> {
+    for (const warning of await unmatchedWindowWarnings(autopilot, isOnline)) await this.warning(warning)
   }
 }

@@ -8,12 +8,14 @@ import {homelab, prose, sentences, type Prose} from '../../../domain/text/advice
 import {formatTimeWithZone} from '../../../domain/time/format.js'
 import {probationNote} from '../../core/runs/last-update.js'
 import type {Component} from '../../core/settings/component.js'
-import type {HealthState, Health} from '../../core/settings/health.js'
+import {AWAITS_REPORT, type HealthState, type Health} from '../../core/settings/health.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {copyTargets, isInCluster} from '../../core/settings/target.js'
 import {isPlaceholder, type StoredFinding, type Condition} from '../../core/state/catalog-records.js'
 import {hasDeclaredStop} from '../../core/state/declared-stop.js'
 import type {AutopilotState, ServiceStep} from '../../core/state/state.js'
+import {pushServices} from '../../monitoring/checks/push.js'
+import {lastReport, type LastReport} from '../../monitoring/checks/reports.js'
 import type {Problem} from '../../problems/problem.js'
 import {isChannel, serviceSubject} from '../../problems/subject.js'
 import type {AuditedGuest} from './audited.js'
@@ -65,6 +67,8 @@ export interface ServiceStatus {
   /** Warnings from the programs that made the newest backup. */
   readonly warnings?: readonly string[]
   readonly findings?: readonly FindingStatus[]
+  /** What the script of its `push` check has last sent. */
+  readonly lastReport?: LastReport
   /** Number of updates that the last check found. */
   readonly updates?: number
   /** Why the last update did not start, or which versions were rolled back. The service can still be `ok`. */
@@ -129,6 +133,7 @@ interface Records {
   readonly tests: Parameters<typeof testHistory>[2]
   readonly open: readonly Problem[]
   readonly alertWarnings: readonly Prose[]
+  readonly pushServices: readonly string[]
 }
 
 /** The reason to show for a state of the backup, if the service has no other `problem`. */
@@ -151,6 +156,7 @@ export function serviceStatus(
     findings: catalog.openFindings(),
     tests: view.testRecord?.list(),
     open,
+    pushServices: pushServices(settings),
     alertWarnings: open.filter(({subject}) => isChannel(subject)).map((problem) => channelWarning(problem)),
   }
   return settings.services.map((service) => statusOf(view, service, records))
@@ -202,6 +208,7 @@ function statusOf(view: TestView, service: ServiceSettings, records: Records): S
       notLoadTested: service.backup ? nonEmpty(untestedDumps(state, name, facts.stored.newest)) : undefined,
       health: healthState,
       checkedAt: health && iso(health.checkedAt),
+      lastReport: records.pushServices.includes(name) ? lastReport(state, name) : undefined,
       certificateWarnings: nonEmpty(certificates.map(({text}) => String(text))),
       alertWarnings: nonEmpty(records.alertWarnings),
       openWarnings: nonEmpty(
@@ -323,6 +330,7 @@ function muteOf({ledger}: AutopilotState, service: string): Pick<ServiceStatus, 
 
 /** Returns the health to show. That of an unstable service would alternate between `up` and `failing`. */
 export function healthText({health, isUnstable}: Pick<ServiceStatus, 'health' | 'isUnstable'>): string | undefined {
+  if (health === 'waiting') return AWAITS_REPORT
   return isUnstable && (health === undefined || health === 'up' || health === 'failing') ? 'unstable' : health
 }
 

@@ -113,10 +113,19 @@ export interface CheckKind {
   inside?(check: HealthCheck): InsideCheck
 }
 
+/** What a user's script has reported to a service's push URL. */
+export interface JobResult {
+  readonly isGood: boolean
+  readonly exitCode?: number | undefined
+  /** The script's own words. */
+  readonly message?: string | undefined
+}
+
 /** The last check-in of a user's script, which it made by requesting a service's push URL. */
 export interface Report {
   readonly agoMs: number
-  readonly isGood: boolean
-  /** True if the script has reported a failure since the last recorded check, whatever it has reported afterwards. */
-  readonly hasNewFailure?: boolean
+  /** Set if there is no report yet. `agoMs` then counts from the first check. */
+  readonly isAwaited?: true
+  /** The failure that the script has reported last, or since the last recorded check, whatever came afterwards. */
+  readonly failure?: JobResult
 }

@@ -195,7 +195,7 @@ export class HealthRecords {
    * run, or if a dependency is down.
    */
   private saveHistory({health: {key, kind, responseMs, state}, time}: CheckResult): void {
-    if (state === 'maintenance' || state === 'stopped' || state === 'unknown' || state === 'unreachable') return
+    if (state !== 'down' && state !== 'failing' && state !== 'up') return
 
     const row = this.database.get('select id from health where kind = ? and key = ?', kind, key)
     if (row === undefined) return

@@ -12,7 +12,7 @@ export async function probe(
   kind: CheckKind,
   check: HealthCheck,
   programs: Programs,
-  lastReport: HealthCheckContext['lastReport'] = () => ({agoMs: 0, isGood: true}),
+  lastReport: HealthCheckContext['lastReport'] = () => ({agoMs: 0}),
   hooks: Pick<HealthCheckContext, 'askHypervisor' | 'crashWatch' | 'onCertificate'> = {},
 ): Promise<CheckOutcome> {
   return programs.within(check.timeoutMs, (limited, signal) => {

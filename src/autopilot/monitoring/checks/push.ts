@@ -4,6 +4,7 @@ import type {CheckKind, CheckWith} from '../../core/drivers/check.js'
 import {checkFailed} from '../../core/settings/check-outcome.js'
 import {duration} from '../../core/settings/fields.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
+import {resultText} from './reports.js'
 
 const DEFAULT_INTERVAL = '25h'
 
@@ -20,7 +21,7 @@ type PushCheck = CheckWith<typeof settings> & {readonly service: string; readonl
 export const push: CheckKind = {
   type: 'push',
   description:
-    'The health check passes if one of your scripts has recently reported in by requesting the push URL of the service. The dashboard page of a service shows the URL for its `push` health check.',
+    'The health check passes if one of your scripts has recently reported in by requesting the push URL of the service. `autopilot push-url` prints that URL.',
   settings,
   read: ({interval = DEFAULT_INTERVAL}: CheckWith<typeof settings>, {name}) => ({
     service: name,
@@ -38,12 +39,16 @@ export const push: CheckKind = {
       : [],
   targetOf: () => undefined,
   async find({intervalMs, service}: PushCheck, {lastReport}) {
-    const {agoMs, hasNewFailure, isGood} = lastReport(service)
-    if (!isGood || hasNewFailure) return {...checkFailed('the monitored script reported a failure'), isReported: true}
+    const {agoMs, failure, isAwaited} = lastReport(service)
+    if (agoMs <= intervalMs) {
+      return failure && {...checkFailed(`the monitored script reported ${resultText(failure)}`), isReported: true}
+    }
 
-    return agoMs > intervalMs
-      ? checkFailed(`the monitored script has not checked in for ${formatDuration(agoMs / 1000)}`)
-      : undefined
+    const time = formatDuration(agoMs / 1000)
+    if (isAwaited) return checkFailed(`the monitored script has not sent its first report within ${time}`)
+
+    const before = failure === undefined ? '' : `, after it reported ${resultText(failure)}`
+    return checkFailed(`the monitored script has not checked in for ${time}${before}`)
   },
 }
 

@@ -6,6 +6,7 @@ import type {FailureDetails} from '../../../domain/failure-details.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {withTimeLimit} from '../../../domain/time/time-limit.js'
 import {port, text, words} from '../../core/settings/fields.js'
+import {incompleteAddresses, usableSender} from './email-addresses.js'
 import {textWithLink} from './formatting.js'
 import {channelKind, secret} from './kind.js'
 import {deliveryFailure, SEND_TIMEOUT_MS} from './post.js'
@@ -43,7 +44,7 @@ export const email = channelKind({
   async send({from, to, ...server}, {id, severity, title, ...message}, {audience}) {
     const {default: MailComposer} = await import('nodemailer/lib/mail-composer')
     const mail = new MailComposer({
-      from,
+      from: usableSender(from, server.smtp_user),
       to: [to].flat(),
       subject: `[homelab] ${title}`,
       text: textWithLink(message),
@@ -51,7 +52,7 @@ export const email = channelKind({
       messageId: `<${id}@homelab>`,
     }).compile()
     const envelope = mail.getEnvelope()
-    const malformed = await malformedAddresses([to].flat())
+    const malformed = malformedAddresses([to].flat())
     const chosen = chooseRecipients([...new Set([...envelope.to, ...malformed.keys()])], audience)
     const unsent = [...malformed].filter(([entry]) => chosen.includes(entry))
     const recipients = chosen.filter((recipient) => !malformed.has(recipient))
@@ -88,10 +89,9 @@ export const email = channelKind({
   check: (server) => connected(server, async () => ok(undefined)),
 })
 
-/** Returns a failure for each entry of `to` that has no address, because Nodemailer leaves those out silently. */
-async function malformedAddresses(entries: readonly string[]): Promise<Map<string, Failure>> {
-  const {default: parse} = await import('nodemailer/lib/addressparser')
-  const malformed = entries.filter((entry) => parse(entry, {flatten: true}).every(({address}) => address === ''))
+/** Returns a failure for each recipient that is no address. */
+function malformedAddresses(entries: readonly string[]): Map<string, Failure> {
+  const malformed = entries.flatMap((entry) => incompleteAddresses(entry))
   return new Map(
     malformed.map((entry) => {
       const reason = `"${entry}" in to is not an email address: write it as name@example.org`

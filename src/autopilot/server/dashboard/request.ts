@@ -6,6 +6,8 @@ import type {Range} from './data/facts.js'
 /** The file browser submits the paths of up to 1,000 files to this page. */
 const RESTORE = /^\/services\/[^/]+\/do\/restore$/
 
+const KEPT_BYTES = 4096
+
 const limitOf = (maxSize: number): MiddlewareHandler =>
   bodyLimit({maxSize, onError: (c) => c.text(`the request body is larger than ${maxSize / 1024} KiB`, 413)})
 
@@ -30,9 +32,15 @@ export function receive(): MiddlewareHandler {
   }
 }
 
-/** Reads a body to its end without keeping it. A client that is cut off while it sends would report a failure. */
-export async function discardBody(c: Context): Promise<void> {
-  await c.req.raw.body?.pipeTo(new WritableStream()).catch(() => {})
+/** Reads a body of any size, and keeps only its end. A client that is cut off while it sends would report a failure. */
+export async function endOfBody(c: Context): Promise<string> {
+  let end = Buffer.alloc(0)
+  const write = (chunk: Uint8Array): void => {
+    end = Buffer.concat([end, chunk.subarray(-KEPT_BYTES)]).subarray(-KEPT_BYTES)
+  }
+
+  await c.req.raw.body?.pipeTo(new WritableStream({write})).catch(() => {})
+  return end.toString()
 }
 
 /** Returns the text fields of a submitted form, or no fields if the body is not a valid form. */

@@ -11,7 +11,13 @@ import {fanOut, successfulValues} from '../../../services/operation/fan-out.js'
 import {AutopilotCommand} from '../../cli/command.js'
 import {inline} from '../../config/draft.js'
 import type {Insertion} from '../../config/insert.js'
-import {checkUnambiguous, existingText, newAutopilotFile, type AutopilotOptions} from '../../config/load.js'
+import {
+  checkUnambiguous,
+  existingText,
+  findAutopilotFile,
+  newAutopilotFile,
+  type AutopilotOptions,
+} from '../../config/load.js'
 import {
   checkEditable,
   saveConfig,
@@ -78,13 +84,20 @@ export abstract class AddCommand extends AutopilotCommand {
   /** The files in which the secrets of the new config entry were saved, by config key. */
   protected savedSecrets: Readonly<Record<string, string>> = {}
 
-  /** The text that a new config file starts with. Set only by commands that create the file if there is none. */
+  /** The text that a new config file starts with. Undefined if there is a file already. */
   protected initialText: string | undefined
 
   protected override load(more: Partial<AutopilotOptions> = {}): ResultAsync<AutopilotSettings, Failure> {
+    if (this.initialText === undefined && !this.hasConfig()) this.initialText = 'services: []\n'
+
     const file = newAutopilotFile(this.environment, this.file)
     if (this.initialText === undefined || existingText(file) !== undefined) return super.load(more)
     return super.load({...more, file, text: this.initialText})
+  }
+
+  protected hasConfig(): boolean {
+    const found = findAutopilotFile(this.environment, {file: this.file, onUnapproved() {}})
+    return found.isOk() && existingText(found.value) !== undefined
   }
 
   /** The name of the container in which the autopilot runs; undefined if it runs on this machine. */
@@ -134,14 +147,15 @@ export abstract class AddCommand extends AutopilotCommand {
 
   /** Tests a new config entry, saves it, and suggests which command to run next. */
   protected async add(addition: Addition, flags: AddFlags) {
-    const {result, text} = await this.testAndSave(addition, flags)
+    const {backsUp, result, text} = await this.testAndSave(addition, flags)
     if (flags['dry-run']) return this.present(result, {text, verbatim: true})
 
     const isFirst = this.initialText !== undefined
     const [purpose, next] = this.nextStep(addition.next)
-    const schedule = isFirst ? [prose`To back up every night: ${homelab`autopilot install --start`}`] : []
+    const work = backsUp ? 'back up every night' : 'start the daemon'
+    const schedule = isFirst ? [prose`To ${work}: ${homelab`autopilot install --start`}`] : []
     const kit = prose`To prepare for the loss of this machine: ${homelab`autopilot recovery-kit`}`
-    const needsKit = isFirst || addition.noun === 'destination'
+    const needsKit = (isFirst && backsUp) || addition.noun === 'destination'
     const steps = [...schedule, prose`To ${purpose}: ${next}`, ...(needsKit ? [kit] : [])]
     return this.present({...result, next}, {text: joinProse([text, ...steps], '\n')})
   }
@@ -196,13 +210,14 @@ export abstract class AddCommand extends AutopilotCommand {
     const {file} = change
     const added = insertions.map(({keys, value}) => ({key: keys.join('.'), value}))
     const result = {file, name, added, tested: tested.length > 0, changed: !dryRun}
+    const backsUp = settings.services.some(({backup}) => backup)
     if (dryRun) {
       const lines = added.map(({key, value}) => `  ${key}: ${inline(value)}`)
       const text = [...tested, `would add ${noun} ${name} to ${file}:`, ...lines].join('\n')
-      return {result: {...result, dryRun}, text}
+      return {result: {...result, dryRun}, text, backsUp}
     }
 
-    return {result, text: [...tested, `added ${noun} ${name} to ${file}`].join('\n')}
+    return {result, text: [...tested, `added ${noun} ${name} to ${file}`].join('\n'), backsUp}
   }
 
   private async test(

@@ -13,7 +13,6 @@ import {checkNotAdopting} from '../../backup/removed.js'
 import {unsupportedExclude} from '../../backup/unsupported-excludes.js'
 import {draftText} from '../../config/draft.js'
 import type {Insertion} from '../../config/insert.js'
-import {existingText, findAutopilotFile} from '../../config/load.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {isWithin, linkFreePaths, localPath} from '../../core/programs/paths.js'
 import {addressOf, hostOf} from '../../core/programs/remote-host.js'
@@ -122,11 +121,6 @@ export abstract class AddServiceCommand extends AddCommand {
       ...(hasRoot ? [] : rootQuestions((root, answers) => refusal(answers['path']![0]!, root))),
     ]
     return unanswered(questions, typed)
-  }
-
-  protected hasConfig(): boolean {
-    const found = findAutopilotFile(this.environment, {file: this.file, onUnapproved() {}})
-    return found.isOk() && existingText(found.value) !== undefined
   }
 
   private startConfig(root: DestinationAddress | undefined, backend: 'files' | 'restic'): void {

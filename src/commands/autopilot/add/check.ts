@@ -110,7 +110,7 @@ export default class AutopilotAddCheck extends AddCommand {
         return ok([{service: name, keys: ['health_checks'], value: [check]}])
       },
       async test({programs, settings}) {
-        if (kind === push) return ok(`the dashboard page of ${name} will show the URL for your script`)
+        if (kind === push) return ok('the check waits for the first report of your script')
 
         const added = checksOf(settings, name).at(-1)!
         const problem = await probe(checkKindOf(added), added, programs)
@@ -121,7 +121,10 @@ export default class AutopilotAddCheck extends AddCommand {
 
         return fail('check-failed', `the ${kind.type} check fails: ${checkText(problem)}`)
       },
-      next: [`run all checks of ${name}`, homelab`autopilot check ${name}`],
+      next:
+        kind === push
+          ? ['print the URL for your script', homelab`autopilot push-url ${name}`]
+          : [`run all checks of ${name}`, homelab`autopilot check ${name}`],
     }
     const before = checksOf(await this.settingsWithGuests(), name)
     const after = checksOf(await this.settingsWith(addition), name)

@@ -137,12 +137,28 @@ describe('monitoring over a period', () => {
     const {autopilot, events, minutes, timing} = await house(service('sync', {checks}))
     await minutes(1)
     timing.advance(1000)
-    for (const isGood of [false, true]) autopilot.part(PushReports).add('sync', isGood)
+    for (const isGood of [false, true]) autopilot.part(PushReports).add('sync', {isGood})
 
     await minutes(1)
     expect(events()).to.deep.equal(['sync service_down'])
     await minutes(5)
     expect(events()).to.deep.equal(['sync service_down', 'sync service_recovered'])
+  })
+
+  it('a push check waits for its first report, without uptime or an alert, until its interval has passed', async () => {
+    const checks = [{type: 'push', service: 'sync', intervalMs: 600_000, timeoutMs: 1}]
+    const {autopilot, events, minutes, timing} = await house(
+      service('sync', {checks}),
+      service('app', {dependsOn: ['sync']}),
+    )
+    await minutes(9)
+    autopilot.health.flush()
+    expect(autopilot.health.last().get('sync')?.state).to.equal('waiting')
+    expect([autopilot.health.uptime(0, timing.now()).has('sync'), events()]).to.deep.equal([false, []])
+
+    await minutes(6)
+    expect(events()).to.deep.equal(['sync service_down'])
+    expect(autopilot.health.last().get('sync')?.problem).to.contain('has not sent its first report')
   })
 
   describe('if several services fail at once', () => {

@@ -17,7 +17,7 @@ import {HealthRecords} from '../../../../src/autopilot/core/state/health-records
 import {AutopilotState} from '../../../../src/autopilot/core/state/state.js'
 import {StorageEstimates} from '../../../../src/autopilot/destinations/estimate/storage.js'
 import {Checker} from '../../../../src/autopilot/monitoring/checks/checker.js'
-import {PushReports} from '../../../../src/autopilot/monitoring/checks/reports.js'
+import {lastReport} from '../../../../src/autopilot/monitoring/checks/reports.js'
 import {ClusterWatch, type ClusterHealthFacts} from '../../../../src/autopilot/monitoring/cluster-health.js'
 import {newChannel} from '../../../../src/autopilot/notifications/channels/kind.js'
 import {ntfy} from '../../../../src/autopilot/notifications/channels/ntfy.js'
@@ -433,6 +433,13 @@ describe('dashboard', () => {
     }
   })
 
+  it('refuses a run whose request has an unknown key', async () => {
+    const body = JSON.stringify({kind: 'update', service: 'db'})
+    const response = await ask('/api/v1/runs', bearerOf('act'), {method: 'POST', body})
+    expect(response.status).to.equal(400)
+    expect(await response.text()).to.match(/unknown key .*service/)
+  })
+
   it('takes reports of scripts at addresses that can do nothing else', async () => {
     const timing = new FakeClock(NOW)
     const check = {type: 'push', service: 'db', intervalMs: DAY_MS, timeoutMs: 1000}
@@ -463,17 +470,27 @@ describe('dashboard', () => {
       ['?status=down&msg=OK', '?status=up&msg=OK&ping='],
     ]) {
       expect((await ask(pathname + failure, {}, {method: 'POST'})).status).to.equal(200)
-      expect(own.part(PushReports).last('db').isGood, failure).to.equal(false)
+      expect(lastReport(own.state, 'db')?.isGood, failure).to.equal(false)
       expect((await ask(pathname + success, {})).status).to.equal(200)
-      expect(own.part(PushReports).last('db').isGood, success).to.equal(true)
+      expect(lastReport(own.state, 'db')?.isGood, success).to.equal(true)
     }
 
     // A script may send its whole log.
     expect((await ask(`${pathname}/23`, {}, {method: 'POST', body: 'error\n'.repeat(200_000)})).status).to.equal(200)
-    expect(own.part(PushReports).last('db').isGood).to.equal(false)
+    expect(lastReport(own.state, 'db')?.isGood).to.equal(false)
 
-    expect(await problem()).to.equal('the monitored script reported a failure')
-    for (const wrong of ['/push/wrong', `${pathname}/start`]) expect((await ask(wrong, {})).status).to.equal(404)
+    for (const end of ['start', 'log']) expect((await ask(`${pathname}/${end}`, {})).status).to.equal(200)
+
+    expect(await problem()).to.equal(
+      `the monitored script reported a failure with exit code 23: …${' error'.repeat(50)}`,
+    )
+
+    await ask(`${pathname}/2?msg=${encodeURIComponent('<b>disk\u001B[2J\nfull</b>')}&rid=1`, {})
+    expect(await read('/services/db')).to.contain('a failure with exit code 2: &lt;b&gt;disk full&lt;/b&gt;')
+    timing.advance(2 * DAY_MS)
+    expect(await problem()).to.match(/^the monitored script has not checked in for 2d, after it reported a failure/)
+
+    for (const wrong of ['/push/wrong', `${pathname}/other`]) expect((await ask(wrong, {})).status).to.equal(404)
 
     const secretWord = pathname.split('/').at(-1)
     expect((await ask('/api/v1/services', {Authorization: `Bearer ${secretWord}`})).status).to.equal(401)

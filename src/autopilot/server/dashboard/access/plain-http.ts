@@ -2,6 +2,9 @@ import type {Socket} from 'node:net'
 import type {Hono} from 'hono'
 
 const MAX_HEAD_BYTES = 16 * 1024
+/** A larger body is not waited for, so its report has no message. */
+const MAX_BODY_BYTES = 1024 * 1024
+const CONTENT_LENGTH = /\r\nContent-Length: *(\d+) *\r\n/i
 const REQUEST_LINE = /^(GET|HEAD|POST) (\/[!-~]*) HTTP\/1\.[01]\r\n/
 const PUSH_PATH = /^\/push\/[\w-]+(?:\/\w+)?(?:\?|$)/
 const HOST = /\r\nHost: *([\w.:[\]-]+) *\r\n/i
@@ -25,9 +28,14 @@ export function answerPlainHttp(socket: Socket, first: Buffer, app: Pick<Hono, '
     const end = received.indexOf('\r\n\r\n')
     if (end === -1 && received.length < MAX_HEAD_BYTES) return
 
-    // Discard the body of the HTTP request, because the response depends only on the request line and the headers.
+    const head = received.slice(0, end + 2)
+    const [, , target = ''] = REQUEST_LINE.exec(head) ?? []
+    const length = PUSH_PATH.test(target) ? Number(CONTENT_LENGTH.exec(head)?.[1] ?? 0) : 0
+    const bodyEnd = end + 4 + (length > MAX_BODY_BYTES ? 0 : length)
+    if (end !== -1 && received.length < bodyEnd) return
+
     socket.off('data', onData).resume()
-    responseTo(received.slice(0, end + 2), app).then(
+    responseTo(head, Buffer.from(received.slice(end + 4, bodyEnd), 'latin1'), app).then(
       (response) => socket.end(response),
       () => socket.destroy(),
     )
@@ -37,10 +45,10 @@ export function answerPlainHttp(socket: Socket, first: Buffer, app: Pick<Hono, '
   onData(first)
 }
 
-async function responseTo(head: string, app: Pick<Hono, 'request'>): Promise<string> {
+async function responseTo(head: string, body: Buffer<ArrayBuffer>, app: Pick<Hono, 'request'>): Promise<string> {
   const [, method, target = ''] = REQUEST_LINE.exec(head) ?? []
   if (PUSH_PATH.test(target)) {
-    const response = await app.request(target)
+    const response = await app.request(target, {method: 'POST', body})
     return message(`${response.status} ${response.ok ? 'OK' : 'Error'}`, await response.text())
   }
 

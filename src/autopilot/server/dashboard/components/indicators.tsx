@@ -19,6 +19,7 @@ const HEALTH_TONES: Readonly<Record<HealthState | 'warning', Tone>> = {
   warning: 'warn',
   maintenance: 'idle',
   stopped: 'stopped',
+  waiting: 'idle',
 }
 
 export const toneOfHealth = (state: HealthState | 'warning' | undefined): Tone =>

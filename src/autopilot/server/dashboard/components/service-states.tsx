@@ -42,7 +42,7 @@ export function overallTone(service: ServiceView): Tone {
   if (power === 'stopped') return 'stopped'
 
   const isUnwatched = health === undefined && (backup === 'off' || backup === 'gone')
-  return isUnwatched || health === 'maintenance' || health === 'unknown' ? 'idle' : 'good'
+  return isUnwatched || health === 'maintenance' || health === 'unknown' || health === 'waiting' ? 'idle' : 'good'
 }
 
 export function healthLabel(service: ServiceView): string {

@@ -4,6 +4,7 @@ import {counted} from '../../../../domain/text/lines.js'
 import {formatSize} from '../../../../domain/text/size.js'
 import {formatDuration} from '../../../../domain/time/duration.js'
 import type {TransferStatus} from '../../../core/settings/transfer.js'
+import {resultText} from '../../../monitoring/checks/reports.js'
 import {Text} from '../components/advice.js'
 import {BackupList} from '../components/backup-list.js'
 import {BackupGaps, Findings, openFindings} from '../components/findings.js'
@@ -76,6 +77,12 @@ export function ServicePage(props: ServiceProps) {
       <TransferList transfers={transfers} />
       <Protection service={service} clock={clock} />
       <Placement {...props} />
+      {service.lastReport !== undefined && (
+        <p>
+          The script last reported {clock.at(Date.parse(service.lastReport.reportedAt))}:{' '}
+          {resultText(service.lastReport)}
+        </p>
+      )}
       {pushUrl !== undefined && (
         <p>
           To report success, a script calls <code>{pushUrl}</code>. To report a failure, it appends <code>/fail</code>.

@@ -35,6 +35,7 @@ const TEXTS = {
     'The list of files that is compared for changes during a backup: about 500,000 files',
     'The files are not compared, and the backup warns.',
   ],
+  replacedFileBytes: ['The files outside the mounts of one container that an update saves', 'The update is refused.'],
   checkedBodyBytes: ['The response that an HTTP check searches for `contains` or `json`', 'The check fails.'],
   registryTags: ['Tags in one image repository', 'The image is not checked for newer tags.'],
   registryPages: ['Pages of its tag list', 'The same.'],

@@ -384,6 +384,7 @@ export type FailureReason =
   | 'not-testable'
   | 'nothing-done'
   | 'older-daemon'
+  | 'only-listed'
   | 'original-damaged'
   | 'other'
   | 'other-guest'
@@ -483,3 +484,4 @@ export type FailureReason =
   | 'wakes-itself'
   | 'wrong-backup'
   | 'wrong-status'
+  | 'would-lose-data'

@@ -22,6 +22,7 @@ export const LIMITS = {
   bundledPluginBytes: MIB,
   remoteListingBytes: 400 * MIB,
   consistencyListingBytes: 256 * MIB,
+  replacedFileBytes: 256 * MIB,
   checkedBodyBytes: 16 * MIB,
   registryTags: 100_000,
   registryPages: 1000,

@@ -86,6 +86,68 @@ for (const generation of ['current', 'classic'] as const) {
         expect(versionOf('web')).to.equal('1')
       })
 
+      it('photos outside the mounts stop the update until they are waived', async () => {
+        publish('web', '1')
+        start({web: {}})
+        inside('web', '/busybox mkdir -p /app/uploads/2027; echo photo > /app/uploads/2027/a.jpg')
+        publish('web', '2')
+        expect(await run('update', 8)).to.contain('needs a mount at /app/uploads')
+        expect(versionOf('web')).to.equal('1')
+
+        configure({not_backed_up: ['/app/uploads']})
+        expect(await run('update')).not.to.contain('saved')
+      })
+
+      it('other added files are saved in one private archive for 30 days, also by a rollback', async () => {
+        for (const name of ['web', 'db']) publish(name, '1')
+
+        start({web: {volumes: ['./config:/config']}, db: {environment: {A: 'old'}}})
+        const long = `/notes/${'n'.repeat(120)}`
+        inside('web', `/busybox mkdir -p /notes /var/log; for n in $(/busybox seq 30); do echo $n > /notes/$n; done`)
+        inside('web', `echo long > ${long}; /busybox ln /notes/1 /notes/hard; /busybox ln -s /etc/passwd /link`)
+        inside('web', 'echo > /var/log/a; echo > /config/a')
+        inside('db', 'echo key > /key')
+        edit('"old"', '"new"')
+        publish('web', '2')
+        const {stdout} = await site.homelab('autopilot', 'update', '--json')
+        const {files, path: archive} = JSON.parse(stdout).results[0].savedFiles
+        const names = docker.run('tar', '-tf', archive).trim().split('\n')
+        expect([files, names.length, fs.statSync(archive).mode & 0o777]).to.deep.equal([34, 34, 0o600])
+        expect(names).to.include.members(['web/link', 'web/notes/30', 'db/key'])
+
+        fs.mkdirSync(site.at('out'))
+        docker.run('tar', '-xf', archive, '-C', site.at('out'))
+        const read = (name: string) => fs.readFileSync(site.at(`out/${name}`), 'utf8')
+        expect([`web${long}`, 'web/notes/hard', 'db/key'].map(read)).to.deep.equal(['long\n', '1\n', 'key\n'])
+
+        inside('web', 'echo new > /new.pdf')
+        const [, second = ''] = /saved 1 file .* in (\S+)/.exec(await run('rollback photos --yes')) ?? []
+        expect(docker.run('tar', '-xOf', second, 'web/new.pdf')).to.equal('new\n')
+
+        for (const days of [29, 31]) {
+          site.days = days
+          await run('update')
+          expect(fs.existsSync(archive), `after ${days} days`).to.equal(days === 29)
+        }
+      })
+
+      it('an update whose files cannot be saved replaces nothing', async () => {
+        publish('web', '1')
+        start({web: {}})
+        inside('web', 'echo a > /a; /busybox mkdir /big; /busybox truncate -s 257M /big/a')
+        publish('web', '2')
+        expect(await run('update', 8)).to.contain(
+          'more than 256 MiB of files outside its mounts, and needs a mount at /big',
+        )
+
+        inside('web', '/busybox rm /big/a')
+        const folder = `${docker.run('docker', 'info', '--format={{.DockerRootDir}}').trim()}/homelab-replaced-files`
+        fs.rmSync(folder, {recursive: true, force: true})
+        fs.writeFileSync(folder, '')
+        const output = await run('update', 7).finally(() => fs.rmSync(folder))
+        expect([output.includes('cannot be saved'), versionOf('web')]).to.deep.equal([true, '1'])
+      })
+
       it('a link, a FIFO, a cache and a mounted database do not stop an update, which is not confirmed', async () => {
         publish('web', '1')
         site.write('host.db', 'SQLite format 3\0')

@@ -412,6 +412,12 @@ export function findAutopilotFile(
   return ok(found)
 }
 
+/** True if there is no config file at all, not even one that waits for its approval. */
+export function lacksAutopilotFile(environment: AppEnvironment, file: string | undefined): boolean {
+  const found = findAutopilotFile(environment, {file, onUnapproved() {}})
+  return found.isErr() && !isFile(path.join(environment.cwd, AUTOPILOT_FILE))
+}
+
 /**
  * Remembers the temporary config file of a disaster recovery. Commands such as `runs` and `resume` use it until the
  * real config file is installed.

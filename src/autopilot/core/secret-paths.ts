@@ -8,6 +8,9 @@ export const KIT_PAGE = 'homelab-recovery-kit.html'
 /** The files that `recovery-kit --to` has written. Owners forget to delete them. */
 export const KIT_FILES = new StoredValue<readonly string[]>('kit-files')
 
+/** The folder on a Docker host with the files of replaced containers, which may hold secrets. */
+export const REPLACED_FILES = 'homelab-replaced-files'
+
 /** In the state folder: login tickets, and copies of config files. */
 export const STATE_SECRETS = ['approved', 'recovery', 'tickets']
 
@@ -20,6 +23,7 @@ export const AUTOPILOT_STATE_SECRETS = ['access', 'dashboard-key.pem', 'dashboar
  */
 export const USUAL_SECRETS = [
   KIT_PAGE,
+  REPLACED_FILES,
   '.config/homelab/secrets',
   '.local/share/homelab/deployed/*.tgz',
   ...STATE_SECRETS.map((name) => `.local/share/homelab/${name}`),

@@ -57,6 +57,9 @@ export async function describeUpdateRule(autopilot: Autopilot): Promise<string[]
   )
   return [
     ...(access === undefined ? [] : [access]),
-    ...skipped.map(({name, obstacle}) => `updates skip ${name}: ${obstacle?.reason}`),
+    ...skipped.map(
+      ({name, obstacle}) =>
+        `updates ${obstacle?.isListed ? 'are only listed for' : 'skip'} ${name}: ${obstacle?.reason}`,
+    ),
   ]
 }

@@ -30,7 +30,7 @@ export async function checkKeepsData(
     if (first === undefined) return ok()
 
     const message = `cannot update ${service} without losing data: ${lossText(losses)}`
-    return err(failure('refused', message, {hint: first.hint}))
+    return err(failure('refused', message, {hint: first.hint, details: {reason: 'would-lose-data'}}))
   })
 }
 

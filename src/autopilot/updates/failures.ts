@@ -6,8 +6,15 @@ import type {ServiceSettings} from '../core/settings/settings.js'
 import type {RollbackPoint} from '../core/settings/update.js'
 import type {RestoredData} from './rollback.js'
 
-export function notInstalled(name: string, problem: string, rollbackPoint: RollbackPoint | undefined): Failure {
-  return failure('task-failed', `the update of ${name} failed, but the service still works: ${problem}`, {
+/** @param isConfirmed true if a health check of the application itself has passed since */
+export function notInstalled(
+  name: string,
+  problem: string,
+  rollbackPoint: RollbackPoint | undefined,
+  isConfirmed: boolean,
+): Failure {
+  const state = isConfirmed ? 'but the service still works' : 'and no health check tests the application'
+  return failure('task-failed', `the update of ${name} failed, ${state}: ${problem}`, {
     hint:
       rollbackPoint === undefined
         ? prose`To try again: ${homelab`autopilot update ${name}`}`

@@ -163,7 +163,7 @@ export class ProgramInstaller implements Installer {
       return (await this.execute('true')).map(() => undefined)
     }
 
-    return (await this.execute(LIST_UNITS)).andThen((printed) => checkUnits(printed, baseline))
+    return checkUnits(this.execute, baseline)
   }
 
   private get name(): string {

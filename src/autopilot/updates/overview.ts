@@ -44,7 +44,9 @@ export function updateOverview(autopilot: Autopilot): UpdateSummary[] {
   const recorded = state.updates()
   const nodes = settings.monitoring.cluster ? lastNodeChecks(state) : []
   if (settings.updates.rule === undefined && settings.services.every(({update}) => update === undefined)) {
-    return nodes.filter(({reason}) => reason === undefined).map((check) => nodeSummary(autopilot, check))
+    return nodes
+      .filter(({isIncomplete, reason}) => isIncomplete ?? reason === undefined)
+      .map((check) => nodeSummary(autopilot, check))
   }
 
   const services = settings.services.filter(hasSoftware).map((service) => {
@@ -96,6 +98,7 @@ export function summaryOf(name: string, type: string, found: readonly AvailableU
 
   const pending = found.filter((update) => isPending(update))
   const waiting = pending.filter(({state}) => state === 'waiting').length
+  const obstacles = pending.filter(({state}) => state === undefined).map(({reason}) => reason)
   const skipped = skippedUpdateWarnings(
     found.filter(({newerTags, state}) => state !== 'pinned' || newerTags === undefined),
   )
@@ -104,7 +107,7 @@ export function summaryOf(name: string, type: string, found: readonly AvailableU
     updates: pending.length,
     names: pending.map((update) => update.name),
     newerTags: compact(found.map((update) => newerTagsText(update))),
-    notes: compact([waiting > 0 && `${waiting} waiting for min_age`, ...skipped]),
+    notes: compact([waiting > 0 && `${waiting} waiting for min_age`, ...skipped, ...new Set(obstacles)]),
   }
 }
 

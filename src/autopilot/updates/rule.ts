@@ -1,11 +1,12 @@
 /** Under `updates.services: all`, a service that cannot be updated is listed with its reason, and fails no run. */
 
 import {err, ok, type Result} from 'neverthrow'
-import type {Failure} from '../../domain/failure.js'
+import {hasReason, type Failure} from '../../domain/failure.js'
 import {sentences, type Prose} from '../../domain/text/advice.js'
 import {lastChange} from '../backup/catalog/update-status.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
+import {serviceSubject} from '../problems/subject.js'
 import {recordUnchecked} from './last-check.js'
 
 /** True if only the rule has selected the service, and a retry would be refused again. An unhealthy one is a problem. */
@@ -15,17 +16,22 @@ export function isRefusedByRule({update}: ServiceSettings, {details, kind}: Fail
 
 /** Turns the refusal of an update that has not begun into a warning. Passes on every other failure. */
 export function skipByRule(
-  {state, timing}: Autopilot,
+  {ledger, state, timing}: Autopilot,
   run: string,
   service: ServiceSettings,
   failed: Failure,
-  {isNamed = false}: {readonly isNamed?: boolean},
+  {isNamed = false, isScheduled = false}: {readonly isNamed?: boolean; readonly isScheduled?: boolean},
 ): Result<Prose, Failure> {
   if (!isRefusedByRule(service, failed)) return err(failed)
 
   const {name} = service
+  // Without an alert, the service would never get another update. And a skip would resolve that alert.
+  const needsAlert = isScheduled || ledger.find(serviceSubject('update', name)) !== undefined
+  if (hasReason(failed, ['would-lose-data']) && needsAlert) return err(failed)
+
   const message = `${name} was skipped: ${failed.message}`
-  recordUnchecked(state, name, failed.message, timing.now())
+  if (!hasReason(failed, ['only-listed'])) recordUnchecked(state, name, failed.message, timing.now())
+
   // Skipping counts as a success, so it would resolve the alert about an update that has left the service broken.
   const hasFailedChange = (lastChange(state, name, run)?.outcome ?? 'ok') !== 'ok'
   return isNamed || hasFailedChange ? err({...failed, message}) : ok(sentences(message, failed.hint))

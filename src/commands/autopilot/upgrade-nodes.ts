@@ -53,6 +53,8 @@ export default class AutopilotUpgradeNodes extends AutopilotCommand {
     }),
   }
 
+  protected override readonly worksWithoutFile = true
+
   async run() {
     const {argv, flags} = await this.parse(AutopilotUpgradeNodes)
     const autopilot = await this.open()
@@ -73,7 +75,8 @@ export default class AutopilotUpgradeNodes extends AutopilotCommand {
     }
     // Check all nodes first, so that most problems are found before anything changes.
     this.progress.start(`check ${counted(chosen.length, 'node')}`)
-    const plans = await fanOut(chosen, String, (node) => nodes.plan(node, rules), {parallel: 4, signal: this.signal})
+    const planOf = (node: string) => nodes.plan(node, rules, flags['dry-run'])
+    const plans = await fanOut(chosen, String, planOf, {parallel: 4, signal: this.signal})
     const found = plans.map((plan) => (plan.ok ? plan.value : this.fail(plan.error)))
     this.progress.stop()
     const text = found.map((plan) => upgradePlanText(plan)).join('\n')

@@ -19,6 +19,7 @@ export type ScriptName =
   | 'remove-update-job'
   | 'report-status'
   | 'run-user-data'
+  | 'show-units'
   | 'start-update-job'
   | 'update-job'
 

@@ -28,6 +28,13 @@ interface NodeUsage extends Omit<ClusterNode, 'haState' | 'node' | 'status'> {
 
 /** Status and votes of single nodes: `/nodes/{node}/…`. */
 export class NodeRepository extends Repository {
+  /** How long a node waits after its boot before it starts guests, in seconds. `GET /nodes/{node}/config` */
+  startDelay(node: string): ResultAsync<number, Failure> {
+    return requestRecord(`read the options of node ${node}`, () => this.api.nodes.$(node).config.$get()).map(
+      (options) => asNumber(options['startall-onboot-delay']) ?? 0,
+    )
+  }
+
   /** Omits CPU usage and I/O wait: each server process measures them since its own last call, and first answers 0. */
   details(node: string): ResultAsync<NodeDetails, Failure> {
     return this.read(node).map((row) => detailsFrom(node, row))

@@ -6,6 +6,14 @@ import {startAll} from './bulk-actions.js'
 export function startGuestsAtBoot(world: World): void {
   world.onBoot = (node) => {
     const path = {method: 'POST', template: '/nodes/{node}/startall'} as const
-    startAll(new Call({...path, params: {node}, raw: {node}, user: 'root@pam', via: node, node, world}))
+    const start = (): void => {
+      if (world.node(node).power !== 'on') return
+
+      startAll(new Call({...path, params: {node}, raw: {node}, user: 'root@pam', via: node, node, world}))
+    }
+
+    const delay = Number(world.store.of('nodeConfig').get(node)?.['startall-onboot-delay'] ?? 0)
+    if (delay > 0) world.clock.after(delay, start)
+    else start()
   }
 }

@@ -49,6 +49,7 @@ const HANDLERS: Readonly<
   'needs-reboot': () => success('no\n'),
   'poll-update-job': ({args: [folder = ''], guest, world}) => pollUpdateJob(world, guest.vmid, folder),
   'remove-update-job': ({args: [folder = ''], guest, world}) => removeUpdateJob(world, guest.vmid, folder),
+  'show-units': () => success(),
   'start-update-job': ({args: [folder = '', job = ''], guest, world}) => startUpdateJob(world, guest.vmid, folder, job),
 }
 

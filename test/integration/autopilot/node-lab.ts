@@ -43,6 +43,8 @@ export class NodeLab {
   now = Date.now()
   /** Nodes that stay off once they restart. */
   readonly broken = new Set<string>()
+  /** True to let the simulator's time pass with that of the commands. */
+  sharesClock = false
   readonly #config = new ConfigFolder()
   readonly #folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-nodes-'))
   readonly #restarts = new Map<string, number>()
@@ -88,6 +90,8 @@ export class NodeLab {
         sleep: async (milliseconds) => {
           this.now += Math.ceil(milliseconds)
           this.#pass()
+          if (this.sharesClock) await this.cluster.simulator.advance(milliseconds / 1000)
+
           await this.#haRound()
         },
       },
@@ -97,6 +101,10 @@ export class NodeLab {
   async run(...argv: string[]) {
     const {exitCode, stdout} = await this.start(...argv)
     return {exitCode, result: JSON.parse(stdout)}
+  }
+
+  removeConfigFile(): void {
+    fs.rmSync(path.join(this.#config.path, 'homelab-autopilot.yaml'))
   }
 
   /** Writes a control file for the fake programs of a node. */

@@ -55,6 +55,27 @@ describe('autopilot upgrade-nodes on a single node', () => {
     expect(await status()).not.to.contain('reboot')
   })
 
+  it('starts guests only after the startall of the new boot, which begins late', async () => {
+    const {store} = lab.cluster.simulator.world
+    await lab.cluster.run(['proxmox', 'api', 'post', '/nodes/pve1/startall', '--wait'])
+    store.of('nodeConfig').put('pve1', {'startall-onboot-delay': 200})
+    lab.sharesClock = true
+    expect((await upgrade('--reboot', '--yes')).exitCode).to.equal(0)
+    const starts = [...store.of('tasks').values()].map(({type}) => type).filter((type) => type.includes('start'))
+    expect(starts).to.deep.equal(['startall', 'startall', 'qmstart'])
+  })
+
+  it('upgrades and resumes without a config file', async () => {
+    lab.removeConfigFile()
+    expect((await lab.run('resume')).result.error.message).to.equal('no autopilot config file found')
+    lab.put('pve1', 'broken', 'E: no space')
+    const {exitCode, result} = await upgrade()
+    expect(exitCode, JSON.stringify(result)).to.equal(12)
+    lab.put('pve1', 'repaired')
+    expect((await lab.run('resume', result.run)).exitCode).to.equal(0)
+    expect(lab.counts()).to.deep.equal({pve1: [1, 0]})
+  })
+
   it('refuses --reboot in a guest of the node, and says what to do instead', async () => {
     const guests = lab.cluster.simulator.world.store.of('guests')
     const own = [...guests.values()].find(({run}) => run !== undefined)!

@@ -68,6 +68,50 @@ describe('updates.services: all', () => {
         .join(' ')
   }
 
+  async function refresh(node: string): Promise<void> {
+    await cluster.run(['proxmox', 'node', 'no-subscription', node, '--yes'])
+    await cluster.run(['proxmox', 'node', 'updates', node, '--refresh'])
+  }
+
+  it('a node is not checked if its package lists are missing, old or incomplete', async () => {
+    configure({except: ['vmid=100-999']})
+    const pve1 = async () => (await check())('pve1')
+    expect(await pve1()).to.equal('its package repository needs a subscription')
+    await cluster.run(['proxmox', 'node', 'no-subscription', 'pve1', '--yes'])
+    expect(await pve1()).to.contain('no refresh')
+    await refresh('pve1')
+    expect(await pve1()).to.equal('')
+
+    now += 4.5 * 86_400_000
+    expect(await pve1()).to.contain('was 4 days ago')
+    now = Date.now()
+
+    const line = 'W: Failed to fetch http://secret@mirror.example/dists/trixie/InRelease  Connection refused'
+    await cluster.simulator.faults.add({
+      kind: 'answer',
+      method: 'GET',
+      path: '/nodes/pve1/tasks/*/log',
+      data: JSON.stringify([{n: 1, t: line}]),
+    })
+    expect(await pve1()).to.equal('the last refresh failed to read mirror.example')
+
+    await cluster.simulator.faults.add({kind: 'task-fail', type: 'aptupdate', text: 'exit code 100'})
+    await refresh('pve1')
+    expect(await pve1()).to.contain('failed: exit code 100')
+    expect((await cluster.run(['proxmox', 'node', 'updates', 'pve1'])).stderr).to.contain('may be missing')
+  })
+
+  it('a container that cannot take snapshots gets its updates listed, and not installed', async () => {
+    configure()
+    change(200, {mp0: '/srv/media,mp=/media'})
+    expect((await run('update -o table')).stdout).to.match(/dns was skipped: .*snapshot: false/)
+    await run('update dns', 8)
+    expect((await run('update --check -o table')).stdout)
+      .to.match(/^dns +lxc +2 /m)
+      .and.contain('snapshot: false')
+    expect((await run('add updates dns --strategy apt')).stderr).to.contain('add snapshot: false')
+  })
+
   it('init writes the rule, and names the VMs that it reaches and the guests that it skips', async () => {
     change(101, {ostype: 'win11'})
     const {stderr} = await run('init --yes --updates apply')
@@ -119,6 +163,7 @@ describe('updates.services: all', () => {
 
   it('the table has the nodes and the counts, and -l selects guests', async () => {
     configure()
+    await refresh('pve1')
     const {stdout} = await run('update --check -o table')
     expect(stdout).to.match(/^pve1 +node +\d/m)
     expect(stdout).to.match(/^db +vm +2 +1 /m)
@@ -165,6 +210,6 @@ describe('updates.services: all in a deployed autopilot', () => {
 
     const checked = await lab.inContainer('update', '--check')
     expect(checked.exitCode, checked.stderr).to.equal(0)
-    expect(checked.stdout).to.contain('openssl').and.contain('lacks Sys.Modify')
+    expect(checked.stdout).to.contain('openssl').and.contain('or Sys.Modify before Proxmox VE 9.3')
   })
 })

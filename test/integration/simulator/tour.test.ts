@@ -146,9 +146,9 @@ describe('a trial with the simulator', () => {
     const node = {name: 'node', type: 'host', host: 'root@127.0.0.1'}
     configure([{name: 'dns', type: 'lxc'}, node])
     expect(await output('autopilot backup run node', 8)).to.contain('the simulator cannot')
-    expect(await output('autopilot upgrade-nodes --dry-run --without-backups', 8)).to.contain(
-      'the simulator cannot upgrade',
-    )
+    const upgrade = 'autopilot upgrade-nodes --without-backups --blocked shutdown'
+    expect(await output(`${upgrade} --dry-run`)).to.contain('Guests to migrate off the node and back')
+    expect(await output(upgrade, 8)).to.contain('the simulator cannot upgrade')
     await cluster.stop()
     await homelab('autopilot backup run node', 3)
     // `simulator stop` also removes the context.

@@ -18,7 +18,13 @@ import type {LeftoverGuest, RestoreResult} from '../../core/drivers/restorer.js'
 import {restoreOutput, type RestoreOutput} from '../../core/runs/output.js'
 import {leftOutText} from '../../core/settings/component.js'
 import {changedLineText} from '../../core/settings/tag-change.js'
-import {hasOnlyImages, type AvailableUpdate, type RollbackPoint, updatesText} from '../../core/settings/update.js'
+import {
+  hasOnlyImages,
+  type AvailableUpdate,
+  type RollbackPoint,
+  savedFilesText,
+  updatesText,
+} from '../../core/settings/update.js'
 import type {RestoredFiles} from '../../platforms/files/restore-files.js'
 import type {PowerResult} from '../../platforms/power.js'
 import {testOutcome, type RestoreTestResult, type TestPreview} from '../../restore/restore-tests/test-restore.js'
@@ -64,13 +70,14 @@ export const COPIES: RunTexts<CopyResult, WithCreatedAt<CopyResult>> = {
 
 export const UPDATES: RunTexts<UpdateResult> = {
   title: 'update services',
-  done({backup, service, tags, updates, waiting = [], warnings = [], wayBack: rollbackPointId}) {
+  done({backup, savedFiles, service, tags, updates, waiting = [], warnings = [], wayBack: rollbackPointId}) {
     const edited = (tags?.lines ?? []).map((line) => `\n  changed ${changedLineText(line)}`).join('')
     const saved = backup === undefined ? '' : `\n  backed up first: ${shortBackupId(backup)}`
+    const archived = savedFiles === undefined ? '' : `\n  ${savedFilesText(savedFiles)}`
     const undo =
       rollbackPointId === undefined ? '' : prose`\n  to undo the update: ${homelab`autopilot rollback ${service}`}`
     const nothing = warnings.length === 0 && waiting.length === 0 ? 'up to date' : 'nothing installed'
-    const text = prose`${service}: ${updates.length === 0 ? nothing : prose`installed ${updatesText(updates)}${edited}${saved}${undo}`}`
+    const text = prose`${service}: ${updates.length === 0 ? nothing : prose`installed ${updatesText(updates)}${edited}${saved}${archived}${undo}`}`
     return withWarnings(joinProse([text, ...waitingLines(waiting)], '\n  '), warnings)
   },
   nothing: 'nothing to update',

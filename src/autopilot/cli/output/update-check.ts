@@ -18,7 +18,8 @@ export function checkRows(
 ): UpdateCheckRow[] {
   const owner = {service: name, ...(type === 'node' && {node: name})}
   const rows: UpdateCheckRow[] = found.map((update) => ({...owner, ...update}))
-  if (reason !== undefined && rows.length === 0) rows.push({...owner, name, state: 'not checked', reason})
+  const isExplained = rows.some(({state}) => state === 'not checked')
+  if (reason !== undefined && !isExplained) rows.push({...owner, name, state: 'not checked', reason})
   if (needsReboot) rows.push({...owner, name, state: 'reboot needed'})
   return rows
 }

@@ -259,6 +259,21 @@ export interface DataLoss {
   readonly hint: Prose
 }
 
+export const SAVED_FILES_DAYS = 30
+
+/** The archive of the files that replaced containers had outside their mounts. */
+export interface SavedFiles {
+  readonly path: string
+  /** The SSH address of the archive's host. Absent for this machine. */
+  readonly host?: string
+  readonly files: number
+}
+
+export function savedFilesText({files, host, path}: SavedFiles): string {
+  const where = host === undefined ? path : `${path} on ${host}`
+  return `saved ${counted(files, 'file')} from outside the mounts for ${SAVED_FILES_DAYS} days in ${where}`
+}
+
 /** Lists and installs the updates of one service. */
 export interface Installer {
   /** Returns why `updates.services: all` must not update the service now, or undefined if it may. */
@@ -312,6 +327,10 @@ export interface RollbackEffects {
 export interface Updater extends Installer, RollbackProvider {
   /** Absent unless the service has files that name its image tags. */
   readonly tags?: TagEditor | undefined
+  /** Why `updates.services: all` lists the updates, but must not install them. Known after `whySkipped`. */
+  readonly whyOnlyListed?: string | undefined
+  /** Returns why `createRollbackPoint` is known to fail. */
+  whyNoRollbackPoint?(): Promise<string | undefined>
   /** Fails with the reason why the rollback would be refused. */
   rollbackEffects?(to: RollbackPoint): Promise<Result<RollbackEffects, Failure>>
   /** True if a rollback also discards the data written since the rollback point, as that of a snapshot does. */
@@ -323,6 +342,10 @@ export interface Updater extends Installer, RollbackProvider {
    * @param updates default: any that may come, as far as that is known without downloading them
    */
   dataLosses?(updates?: readonly AvailableUpdate[]): Promise<Result<readonly DataLoss[], Failure>>
+  /** Saves the files that `apply` would delete. Returns undefined if there are none. */
+  saveFiles?(updates: readonly AvailableUpdate[]): Promise<Result<SavedFiles | undefined, Failure>>
+  /** Deletes the expired archives of `saveFiles`. */
+  pruneSavedFiles?(): Promise<Result<unknown, Failure>>
   /**
    * True if nothing tests the application itself, so that it may run without working. By default, the checks decide.
    * @param checks the service's health checks, including the built-in ones

@@ -24,7 +24,13 @@ interface Obstacle {
   readonly reason: string
   /** Set if it can end without a change of settings, as when a stopped guest is started. */
   readonly isTemporary?: true
+  /** Set if the updates are still listed, and only not installed. */
+  readonly isListed?: true
 }
+
+const STOPPED: Obstacle = {reason: 'it is stopped', isTemporary: true}
+const NO_SNAPSHOTS =
+  'its disks or mounts cannot take snapshots, so installing updates needs its own update key with snapshot: false'
 
 export type RuleContext = Pick<Installation, 'addressesOf' | 'settings'>
 type Config = Readonly<Record<string, unknown>>
@@ -56,13 +62,12 @@ export function updateObstacle(
     const serving = await servingObstacle(pve, guest, config, yield* storageServers(reads, context))
     if (serving !== undefined && !serving.isTemporary) return ok(serving)
 
-    if (!(yield* pve.repository(SnapshotRepository).hasFeature(guest))) {
-      return ok({reason: `its disks or mounts cannot take snapshots, ${NEEDS_OWN_KEY} with snapshot: false`})
-    }
+    const temporary = serving ?? (guest.status === 'stopped' ? STOPPED : undefined)
+    if (yield* pve.repository(SnapshotRepository).hasFeature(guest)) return ok(temporary)
 
-    return ok(
-      serving ?? (guest.status === 'stopped' ? {reason: 'it is stopped', isTemporary: true as const} : undefined),
-    )
+    // A list of updates is not worth root access to a VM.
+    if (guest.type === 'qemu') return ok({reason: NO_SNAPSHOTS})
+    return ok<Obstacle>(temporary ?? {reason: NO_SNAPSHOTS, isListed: true})
   }).orElse((failed) => (failed.kind === 'permission' ? ok({reason: failed.message}) : err(failed)))
 }
 

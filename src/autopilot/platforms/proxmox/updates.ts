@@ -5,6 +5,7 @@ import type {Guest} from '../../../domain/guest.js'
 import {seriesText} from '../../../domain/snapshot/series.js'
 import {prose} from '../../../domain/text/advice.js'
 import {clockOf} from '../../../domain/time/zone.js'
+import {SnapshotRepository} from '../../../repositories/guest/snapshots.js'
 import type {Pve} from '../../../repositories/pve.js'
 import {PowerService} from '../../../services/guest/power.js'
 import {GuestService} from '../../../services/lookup/guests.js'
@@ -53,6 +54,8 @@ export class GuestUpdates extends Service implements Updater {
   private readonly found = this.pve.service(GuestService)
   private readonly inside: GuestPrograms
   private readonly installer: Installer
+  /** Set by `whySkipped`. */
+  whyOnlyListed: string | undefined
 
   constructor(
     pve: Pve,
@@ -79,16 +82,29 @@ export class GuestUpdates extends Service implements Updater {
     if (rule === undefined) return ok(undefined)
 
     const obstacle = await this.withGuest((guest) => updateObstacle(this.pve, guest, rule))
-    if (obstacle.isErr() || obstacle.value !== undefined) return obstacle.map((found) => found?.reason)
+    if (obstacle.isErr()) return err(obstacle.error)
+
+    const {isListed, reason} = obstacle.value ?? {}
+    if (reason !== undefined && !isListed) return ok(reason)
+
+    this.whyOnlyListed = reason
     return this.installer.whySkipped?.() ?? ok(undefined)
+  }
+
+  async whyNoRollbackPoint(): Promise<string | undefined> {
+    const canSnapshot = await this.withGuest((guest) => this.pve.repository(SnapshotRepository).hasFeature(guest))
+    return canSnapshot.unwrapOr(true) ? undefined : 'its disks or mounts cannot take snapshots'
   }
 
   isAllOrNothing(): boolean {
     return this.installer.isAllOrNothing?.() ?? false
   }
 
-  available(): Promise<Result<readonly AvailableUpdate[], Failure>> {
-    return this.installer.available()
+  async available(): Promise<Result<readonly AvailableUpdate[], Failure>> {
+    const {whyOnlyListed: reason} = this
+    const withReason = (update: AvailableUpdate) =>
+      reason === undefined || update.state ? update : {...update, reason}
+    return (await this.installer.available()).map((found) => found.map(withReason))
   }
 
   async isStopped(): Promise<boolean> {

@@ -79,7 +79,7 @@ export function readNeeds(
       .guest(service)
       .andThen((guest) => updateObstacle(pve, guest, {settings, ...defined({addressesOf})}, reads))
       .match(
-        (obstacle) => obstacle !== undefined && !obstacle.isTemporary,
+        (obstacle) => obstacle !== undefined && !obstacle.isTemporary && !obstacle.isListed,
         () => true,
       )
 

@@ -2,6 +2,7 @@ import {defined} from '../../../domain/defined.js'
 import {naturalOrder} from '../../../domain/text/natural-order.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
 import {NodeInfoService} from '../../../services/node/info.js'
+import {PackageListService} from '../../../services/node/package-lists.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {AvailableUpdate} from '../../core/settings/update.js'
 import type {AutopilotState} from '../../core/state/state.js'
@@ -15,11 +16,13 @@ export interface NodeCheck {
   readonly updates: readonly AvailableUpdate[]
   /** Why the node was not checked. */
   readonly reason?: string
+  /** Set if the node has listed `updates`, but from package lists that are old or incomplete. */
+  readonly isIncomplete?: true
 }
 
 const NODE_CHECKS = new StoredValue<readonly NodeCheck[]>('node-update-checks')
 const TIMEOUT_MS = 60_000
-const NO_PRIVILEGE = 'the login lacks Sys.Modify, or Sys.Audit since Proxmox VE 9.3, to list the updates of a node'
+const NO_PRIVILEGE = 'the login lacks Sys.Audit, or Sys.Modify before Proxmox VE 9.3, to list the updates of a node'
 
 export function lastNodeChecks(state: AutopilotState): readonly NodeCheck[] {
   return NODE_CHECKS.get(state, '') ?? []
@@ -54,24 +57,28 @@ async function readNodes(autopilot: Autopilot): Promise<NodeCheck[]> {
     pve
       .repository(Inventory)
       .resources()
-      .map(({nodes}) => ({info: pve.service(NodeInfoService), names: nodes.map(({node}) => node)})),
+      .map(({nodes}) => ({pve, names: nodes.map(({node}) => node)})),
   )
   if (found.isErr()) {
     const known = lastNodeChecks(autopilot.state).map(({node}) => node)
     return (known.length === 0 ? ['cluster'] : known).map((node) => unchecked(node, found.error.message))
   }
 
-  const {info, names} = found.value
+  const {names, pve} = found.value
   const read = (node: string): Promise<NodeCheck> =>
-    info.updates(node, false, autopilot.installation.waitOptions(TIMEOUT_MS)).match(
-      (packages) => ({
-        node,
-        checkedAt,
-        updates: packages.map(({installedVersion: installed, package: name, version: available}) =>
+    pve
+      .service(NodeInfoService)
+      .updates(node, false, autopilot.installation.waitOptions(TIMEOUT_MS))
+      .map(async (packages): Promise<NodeCheck> => {
+        const updates = packages.map(({installedVersion: installed, package: name, version: available}) =>
           defined({name, installed, available}),
-        ),
-      }),
-      ({kind, message}) => unchecked(node, kind === 'permission' ? NO_PRIVILEGE : message),
-    )
+        )
+        const reason = await pve.service(PackageListService).whyIncomplete(node)
+        return {node, checkedAt, updates, ...(reason !== undefined && {reason, isIncomplete: true})}
+      })
+      .match(
+        (check) => check,
+        ({kind, message}) => unchecked(node, kind === 'permission' ? NO_PRIVILEGE : message),
+      )
   return Promise.all(names.toSorted(naturalOrder).map((node) => read(node)))
 }

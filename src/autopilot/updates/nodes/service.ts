@@ -77,10 +77,8 @@ export interface NodeUpgradePlan extends Pick<DrainPlan, 'byHa' | 'moves' | 'shu
 }
 
 const BOOT_ID = '/proc/sys/kernel/random/boot_id'
-/**
- * The Proxmox task types of open guest consoles. A node upgrade does not wait for these tasks, because they end when
- * the guests are migrated.
- */
+/** The most that Proxmox VE accepts as `startall-onboot-delay`. */
+const MAX_START_DELAY_SECONDS = 300
 
 /** Upgrades the nodes of a cluster. Uses SSH for everything that the API does not offer. */
 export class NodeUpgradeService extends Service implements UpgradingNodes {
@@ -111,8 +109,11 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
     })
   }
 
-  /** Checks whether a node can be upgraded and lists its updates, without changing anything. */
-  async plan(node: string, rules: UpgradeRules): Promise<Result<NodeUpgradePlan, Failure>> {
+  /**
+   * Checks whether a node can be upgraded and lists its updates, without changing anything.
+   * @param isDryRun true to plan for a simulated node too, which has neither SSH nor updates
+   */
+  async plan(node: string, rules: UpgradeRules, isDryRun = false): Promise<Result<NodeUpgradePlan, Failure>> {
     const cluster = await this.clusterView()
     if (cluster.isErr()) return err(cluster.error)
 
@@ -125,7 +126,8 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
     const backupFailure = missingBackupFailure(node, activity.value.unsaved)
     if (backupFailure !== undefined) return err(backupFailure)
 
-    const system = await this.system(node)
+    const isSimulated = isDryRun && this.pve.simulatesHosts
+    const system = isSimulated ? ok({}) : await this.system(node)
     if (system.isErr()) return err(system.error)
 
     const {isSingle} = cluster.value
@@ -135,7 +137,7 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
     const ownRisk = selfRisk(node, isOwnGuest.value ? {isThisMachine: true} : system.value, cluster.value, rules)
     if (ownRisk !== undefined) return err(ownRisk)
 
-    const updates = await this.available(node, true)
+    const updates = isSimulated ? ok([]) : await this.available(node, true)
     if (updates.isErr()) return err(updates.error)
     if (isSingle) {
       const {guests, tasks} = activity.value
@@ -195,7 +197,19 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
     const [cluster, system] = await Promise.all([this.clusterView(), this.system(node)])
     // Query the API only if SSH works, because API requests for a powered-off node are slow to time out.
     const activity = system.isOk() ? await this.activity(node, withBackups) : undefined
-    return {node, cluster, system, ...(activity?.isOk() === true && {activity: activity.value})}
+    if (activity?.isOk() !== true) return {node, cluster, system}
+    if (!cluster.unwrapOr(undefined)?.isSingle) return {node, cluster, system, activity: activity.value}
+
+    const startAll = await this.startAll(node)
+    return {node, cluster, system, ...(startAll.isOk() && {activity: activity.value, startAll: startAll.value})}
+  }
+
+  private startAll(node: string): ResultAsync<NonNullable<NodeView['startAll']>, Failure> {
+    return this.taskList.list(node, {type: 'startall', limit: 1}).map(async ([task]) => ({
+      ...defined({upid: task?.upid}),
+      isRunning: task?.state === 'running',
+      delayMs: (await this.nodes.startDelay(node).unwrapOr(MAX_START_DELAY_SECONDS)) * 1000,
+    }))
   }
 
   /**

@@ -43,6 +43,8 @@ export interface UpgradeProgress {
   readonly isSingle?: true
   /** The VMIDs of the guests that ran on a single node before its reboot. */
   readonly running?: readonly number[]
+  /** The newest `startall` task of a single node before its reboot. */
+  readonly earlierStartAll?: string
 }
 
 /** The state of the cluster as reported by one of its members. */
@@ -81,11 +83,18 @@ export interface NodeView {
     /** The node's guests that have no recent backup. Only checked before the node upgrade starts. */
     readonly unsaved?: readonly string[]
   }
+  /** The newest `startall` task of a single node, and the node's `startall-onboot-delay`. */
+  readonly startAll?: {readonly upid?: string; readonly isRunning: boolean; readonly delayMs: number}
 }
+
+/** `startall` begins within seconds after the API answers and its delay has passed, unless the owner has masked it. */
+const START_ALL_MS = 90_000
 
 /** The next safe step of a node upgrade, or the condition that it has to wait for. */
 export type NextUpgradeStep =
-  | {readonly act: 'drain' | 'finish' | 'install' | 'return'}
+  | {readonly act: 'drain' | 'finish' | 'install'}
+  /** With `patienceMs`, the `startall` of this boot has not begun, and gets that long to appear. */
+  | {readonly act: 'return'; readonly patienceMs?: number}
   | {readonly act: 'restart'; readonly bootId: string}
   | {readonly waitFor: string; readonly problem?: Failure}
 
@@ -203,8 +212,8 @@ export function missingBackupFailure(node: string, unsaved: readonly string[] = 
  * Returns the next step after a node has installed its updates. The upgrade waits until the node and its storages are
  * online, and then migrates the guests back.
  */
-function stepAfterUpgrade(progress: UpgradeProgress, {activity, cluster, node}: NodeView): NextUpgradeStep {
-  const {isSingle, storages = []} = progress
+function stepAfterUpgrade(progress: UpgradeProgress, {activity, cluster, node, startAll}: NodeView): NextUpgradeStep {
+  const {earlierStartAll, isSingle, phase, storages = []} = progress
   if (cluster.isErr()) return {waitFor: 'the cluster to answer', problem: cluster.error}
 
   const {members, quorate} = cluster.value
@@ -213,10 +222,11 @@ function stepAfterUpgrade(progress: UpgradeProgress, {activity, cluster, node}: 
   if (activity === undefined) return {waitFor: `the Proxmox VE services of ${node} to start`}
 
   // Proxmox VE first starts the guests with onboot, in their order.
-  if (isSingle && activity.tasks.includes('startall')) return {waitFor: `${node} to start its guests`}
+  if (isSingle && startAll?.isRunning !== false) return {waitFor: `${node} to start its guests`}
 
   const missing = storages.filter((storage) => !activity.activeStorages.includes(storage))
-  return missing.length > 0
-    ? {waitFor: `these storages on ${node} to become active: ${missing.join(', ')}`}
-    : {act: 'return'}
+  if (missing.length > 0) return {waitFor: `these storages on ${node} to become active: ${missing.join(', ')}`}
+
+  const isPending = isSingle && phase === 'restart' && startAll !== undefined && startAll.upid === earlierStartAll
+  return {act: 'return', ...(isPending && {patienceMs: startAll.delayMs + START_ALL_MS})}
 }

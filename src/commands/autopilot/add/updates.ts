@@ -149,6 +149,13 @@ function additionOf({name, type, vmid}: ServiceSettings, update: Fields): Additi
         }
 
         const updater = yield* await updaters.of(settings.services.find((other) => other.name === name)!)
+        const obstacle = await updater.whyNoRollbackPoint?.()
+        if (obstacle !== undefined) {
+          warnings.push(
+            `the updates of ${name} can only be listed, because ${obstacle}. To install them without a rollback point, add snapshot: false to its update key`,
+          )
+        }
+
         // Listing updates refreshes the package lists in the guest.
         if (isDryRun) return ok('a dry run does not check for updates')
         return ok(`${name} has ${counted((yield* await updater.available()).length, 'available update')}`)

@@ -4,6 +4,7 @@ import {ListCommand, type FlagValues} from '../../../cli/list-command.js'
 import {nodeArgument, nodeOf, type NodeArgument} from '../../../cli/node/argument.js'
 import type {NodeUpdate} from '../../../domain/node/info.js'
 import {NodeInfoService} from '../../../services/node/info.js'
+import {PackageListService} from '../../../services/node/package-lists.js'
 
 const updateFlags = {
   refresh: Flags.boolean({description: "Refresh the node's package lists first."}),
@@ -43,6 +44,9 @@ export default class NodeUpdates extends ListCommand<NodeUpdate, UpdateFlags, No
   protected async fetch(flags: UpdateFlags, args: NodeArgument) {
     const node = this.unwrap(await nodeOf(args, await this.pve()))
     const nodes = await this.use(NodeInfoService)
-    return nodes.updates(node, flags.refresh, this.waitOptions(flags))
+    const updates = await nodes.updates(node, flags.refresh, this.waitOptions(flags))
+    const doubt = updates.isOk() ? await (await this.use(PackageListService)).whyIncomplete(node) : undefined
+    if (doubt !== undefined) await this.warning(`updates of ${node} may be missing: ${doubt}`)
+    return updates
   }
 }

@@ -5,7 +5,7 @@ import {err, ok, type Result} from 'neverthrow'
 import sinon from 'sinon'
 import {checkFailed, type CheckOutcome} from '../../../../src/autopilot/core/settings/check-outcome.js'
 import type {HealthCheck} from '../../../../src/autopilot/core/settings/health-check.js'
-import {monitored} from '../../../../src/autopilot/core/settings/monitored.js'
+import {ALL_NODES, monitored} from '../../../../src/autopilot/core/settings/monitored.js'
 import type {
   AutopilotSettings,
   MonitoringSettings,
@@ -401,6 +401,22 @@ describe('monitoring', () => {
     lab.settings = {...lab.settings, cluster: true}
     lab.set(({nodes}) => ({nodes: nodes.map((node) => ({...node, status: 'offline'}))}))
     expect(await lab.check()).to.include({'node pve1': 'down', 'node pve2': 'maintenance'})
+  })
+
+  it('the API and the guests are in maintenance while an upgrade reboots a single node, and no longer', async () => {
+    const {name} = upgradeTarget('pve1')
+    lab.state.addRun('a', 'upgrade', [name])
+    lab.state.lock('a', ALL_NODES)
+    lab.state.setProgress('a', name, {phase: 'restart', isSingle: true, bootId: 'old'})
+    const services = [service('db', {guest: {type: 'vm'}}), service('nas')]
+    lab.settings = {...lab.settings, cluster: true, services}
+    lab.broken.add('db').add('nas')
+    expect(await lab.check(...services)).to.include({db: 'maintenance', nas: 'down'})
+    lab.cluster = err(failure('unreachable', 'no route'))
+    expect(await lab.check()).to.include({'Proxmox VE API': 'maintenance'})
+
+    lab.state.unlock('a', ALL_NODES)
+    expect(await lab.check()).to.include({'Proxmox VE API': 'down'})
   })
 
   it('asks the cluster once for checks that follow each other, and again when something new fails', async () => {

@@ -10,7 +10,7 @@ import {updateOverview} from '../../../../src/autopilot/updates/overview.js'
 import {UpdateRuns} from '../../../../src/autopilot/updates/update.js'
 import {failure, type Failure} from '../../../../src/domain/failure.js'
 import {systemClock} from '../../../../src/domain/time/clock.js'
-import {JobLab, RUN_OPTIONS, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
+import {DAY_MS, JobLab, RUN_OPTIONS, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
 import type {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
 import {expectOk} from '../../../helpers/result.js'
 
@@ -91,6 +91,20 @@ describe('the rule for updates', () => {
       await updateWith(failure('refused', 'its files are not trusted'))
       expect([lab.autopilot.state.lastStep('shop', 'update')?.outcome, await lab.messages()]).to.deep.equal(['ok', []])
       expect(updateOverview(lab.autopilot)[0]?.reason).to.equal('its files are not trusted')
+    })
+
+    it('a scheduled update that would lose data alerts once, and an update by hand does not end that alert', async () => {
+      await updateWith(failure('refused', 'it would lose photos', {details: {reason: 'would-lose-data'}}))
+      expect(await lab.alerts()).to.deep.equal([])
+
+      const alerts: string[] = []
+      for (const isScheduled of [true, true, false, true]) {
+        lab.clock.advance(DAY_MS)
+        await new UpdateRuns(lab.autopilot).start([service], {...RUN_OPTIONS, isScheduled})
+        alerts.push(...(await lab.alerts()))
+      }
+
+      expect(alerts.map((text) => text.split('\n')[0])).to.deep.equal(['update_failed shop: it would lose photos'])
     })
 
     it('a failed pull still fails the update of a project under the rule', async () => {

@@ -9,7 +9,8 @@ import type {LeftOut} from '../../files/kind.js'
 import {readApplication, type Application} from '../application.js'
 import type {Container} from '../compose/types.js'
 import type {ImageSource} from '../image-identity.js'
-import {findLayerData, mountingSteps, type LayerData} from '../layer/data.js'
+import {findLayerData, mountingSteps} from '../layer/data.js'
+import type {LayerData} from '../layer/files.js'
 import type {Docker} from './definitions.js'
 
 /**

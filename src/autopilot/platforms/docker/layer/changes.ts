@@ -18,7 +18,11 @@ const PACKAGE_DATABASES = [
 ]
 const DISPOSABLE_PATHS = [...SYSTEM_FOLDERS, ...PACKAGE_DATABASES]
 /** Matches `tmp`, `.cache`, `__pycache__` and `Code Cache`, but not `geocache` or `templates`. */
-const DISPOSABLE_FOLDER = /^(?:\.git|\.npm|\.pki|\.pnpm-store|[._]?te?mp|(?:.*[._ -])?(?:ca|py)?caches?_*)$/i
+const DISPOSABLE_FOLDER = /^(?:\.npm|\.pnpm-store|[._]?te?mp|(?:.*[._ -])?(?:ca|py)?caches?_*)$/i
+/** Images clone their plugins, and browsers keep an SQLite file of certificates. */
+const TOOL_FOLDER = /^\.(?:git|pki)$/i
+const LOG_OR_PACKAGE_FOLDER =
+  /\/(?:logs?|node_modules|(?:dist|site)-packages)\/|^\/usr\/share\/(?:doc|locale|man)\/|^(?:\/usr)?\/lib\/\w+-linux-\w+\//i
 
 /** Each `docker cp` is a process. With more files than this, their folders are read instead. */
 const MAX_READS = 24
@@ -42,12 +46,26 @@ export function parseChanges(printed: string): Result<LayerChanges, Failure> {
   return ok(changes)
 }
 
-/** True for a file whose loss costs nothing, because of the folder that it is in. */
+/** True for a file that is no database or volume worth keeping, because of the folder that it is in. */
 export function isDisposable(path: string): boolean {
-  const folders = path.split('/').slice(1, -1)
+  return isTemporary(path) || foldersOf(path).some((name) => TOOL_FOLDER.test(name))
+}
+
+/** False for the files in temporary, cache, log and package folders. */
+export function isWorthSaving(path: string): boolean {
+  return !isTemporary(path) && !LOG_OR_PACKAGE_FOLDER.test(path)
+}
+
+function isTemporary(path: string): boolean {
   return (
-    DISPOSABLE_PATHS.some((folder) => isWithin(path, folder)) || folders.some((name) => DISPOSABLE_FOLDER.test(name))
+    DISPOSABLE_PATHS.some((folder) => isWithin(path, folder)) ||
+    foldersOf(path).some((name) => DISPOSABLE_FOLDER.test(name))
   )
+}
+
+/** Returns the names of the folders that lead to a file. */
+export function foldersOf(path: string): string[] {
+  return path.split('/').slice(1, -1)
 }
 
 /**
@@ -58,7 +76,13 @@ export function pathsToRead(paths: readonly string[], mounts: readonly string[])
   const depthOf = (path: string): number => path.split('/').length - 1
   const isTooWide = (folder: string): boolean => mounts.some((mount) => isWithin(mount, folder))
 
-  let chosen = [...paths]
+  // Docker garbles a name that is not UTF-8, so such a file is found only through its folder.
+  const readable = (path: string): string => {
+    const folder = path.replace(/\/[^/]*\uFFFD.*/s, '')
+    return folder === '' || isTooWide(folder) ? path : folder
+  }
+
+  let chosen = [...new Set(paths.map(readable))]
   const deepest = paths.reduce((most, path) => Math.max(most, depthOf(path)), 0)
   for (let depth = deepest; depth > 1 && chosen.length > MAX_READS; depth--) {
     const widened = chosen.map((path) => {

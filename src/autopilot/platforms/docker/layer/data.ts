@@ -13,41 +13,66 @@ import {titleOf} from '../../databases/list.js'
 import {databasesAmong} from '../../databases/listed.js'
 import {inspect, type Docker} from '../backup/definitions.js'
 import type {Container} from '../compose/types.js'
-import {isDisposable, parseChanges, pathsToRead, type LayerChanges} from './changes.js'
-import {visitFiles, type ContainerFile} from './files.js'
+import {oversizedData, personalData} from './added-files.js'
+import {isDisposable, isWorthSaving, parseChanges, pathsToRead, type LayerChanges} from './changes.js'
+import {visitFiles, type ContainerFile, type LayerData} from './files.js'
 
 const createdSchema = z.object({Created: z.string()})
+const SAVED_TYPES = ['file', 'link', 'symlink']
 
-/** A database or a store. */
-export interface LayerData {
-  /** Its file or folder in the container. */
-  readonly path: string
-  /** Such as `SQLite in /config/app.db`. */
-  readonly title: string
-  /** The path at which a mount would keep it. */
-  readonly mountPoint: string
+/** What a container has written outside its mounts. */
+export interface Layer {
+  /** What needs a mount: databases, stores, a person's files, and files that are too large to save. */
+  readonly data: readonly LayerData[]
+  /** The added files and links that are worth saving. */
+  readonly added: readonly ContainerFile[]
 }
+
+type Scanned = Pick<Container, 'id' | 'mounts'>
 
 /**
  * Returns the databases and stores that a container has written outside its mounts. Fails like `Programs.run`.
  * @param waived the service's `not_backed_up`. Each entry waives a path in the container, and everything below it.
  */
 export function findLayerData(
-  {id, mounts}: Pick<Container, 'id' | 'mounts'>,
+  container: Scanned,
   waived: readonly string[],
   daemon: Docker,
 ): ResultAsync<LayerData[], Failure> {
+  return scan(container, waived, daemon, () => false).map(({databases}) => databases)
+}
+
+/** Like `findLayerData`, for a container that is about to be replaced. */
+export function readLayer(container: Scanned, waived: readonly string[], daemon: Docker): ResultAsync<Layer, Failure> {
+  return scan(container, waived, daemon, isWorthSaving).map(({added, databases}) => {
+    const data = [...databases, ...personalData(added)]
+    return {added, data: data.length > 0 ? data : oversizedData(added)}
+  })
+}
+
+export function mountPointsOf({mounts}: Pick<Container, 'mounts'>): string[] {
+  return mounts.map(({destination}) => posix.resolve('/', destination))
+}
+
+/** @param isWanted selects the added files to return */
+function scan(
+  container: Scanned,
+  waived: readonly string[],
+  daemon: Docker,
+  isWanted: (path: string) => boolean,
+): ResultAsync<{added: ContainerFile[]; databases: LayerData[]}, Failure> {
   const {host, programs} = daemon
-  const mountPoints = mounts.map(({destination}) => posix.resolve('/', destination))
+  const {id} = container
+  const mountPoints = mountPointsOf(container)
   const skipped = [...mountPoints, ...waived.filter((entry) => entry.startsWith('/'))]
   return safeTry(async function* () {
     const changes = yield* parseChanges(yield* await programs.run({command: 'docker', args: ['diff', id], host}))
+    const isAdded = (path: string): boolean => changes.get(path) === true && isWanted(path)
     const paths = [...changes.keys()].filter(
-      (path) => !isDisposable(path) && !skipped.some((folder) => isWithin(path, folder)),
+      (path) => (!isDisposable(path) || isAdded(path)) && !skipped.some((folder) => isWithin(path, folder)),
     )
     const folders = new Set([...changes.keys()].map((path) => posix.dirname(path)))
     const leaves = new Set(paths.filter((path) => !folders.has(path)))
-    if (leaves.size === 0) return ok([])
 
     const files = new Map<string, ContainerFile>()
     for (const root of pathsToRead([...leaves], mountPoints)) {
@@ -59,12 +84,15 @@ export function findLayerData(
       yield* await visitFiles(id, root, visit, daemon)
     }
 
-    const found = dataAmong([...files.values(), ...paths.filter((path) => folders.has(path)).map(folderAt)])
-    if (found.length === 0) return ok([])
+    const added = [...files.values()].filter(({path, type}) => isAdded(path) && SAVED_TYPES.includes(type))
+    const all = [...files.values(), ...paths.filter((path) => folders.has(path)).map(folderAt)]
+    const found = dataAmong(all.filter(({path}) => !isDisposable(path)))
+    if (found.length === 0) return ok({added, databases: []})
 
     const [inspected] = yield* inspect('container', [id], createdSchema, daemon)
     const written = writtenPaths([...files.values()], changes, Date.parse(inspected?.Created ?? ''))
-    return ok(found.filter(({path}) => written.some((file) => isWithin(file, path) || file === `${path}-wal`)))
+    const databases = found.filter(({path}) => written.some((file) => isWithin(file, path) || file === `${path}-wal`))
+    return ok({added, databases})
   })
 }
 

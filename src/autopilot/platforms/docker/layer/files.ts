@@ -7,7 +7,7 @@ import {err, ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import {isNotInContainer} from '../../../core/programs/docker-messages.js'
 import {failureOfProgram} from '../../../core/programs/program.js'
-import {TarSplitter} from '../../../core/programs/tar-format.js'
+import {TarSplitter, type TarPiece} from '../../../core/programs/tar-format.js'
 import type {Docker} from '../backup/definitions.js'
 
 const HEAD_BYTES = 16
@@ -24,14 +24,39 @@ export interface ContainerFile {
   readonly head: string
 }
 
+/** A database, a store or a folder of files. */
+export interface LayerData {
+  /** Its file or folder in the container. */
+  readonly path: string
+  /** Such as `SQLite in /config/app.db`. */
+  readonly title: string
+  /** The path at which a mount would keep it. */
+  readonly mountPoint: string
+}
+
 /**
  * Visits a path of a container and everything below it, including mounts, until `visit` returns `stop`. A path that
  * does not exist has no files. Fails like `Programs.run`, and with `unexpected` if the answer is cut short.
  */
-export async function visitFiles(
+export function visitFiles(
   containerId: string,
   root: string,
   visit: (file: ContainerFile) => 'continue' | 'stop',
+  daemon: Docker,
+): Promise<Result<void, Failure>> {
+  const read = async (pieces: AsyncIterable<TarPiece>) => {
+    for await (const file of filesIn(pieces, root)) if (visit(file) === 'stop') return 'stop'
+    return 'continue'
+  }
+
+  return readArchive(containerId, root, read, daemon)
+}
+
+/** Like `visitFiles`, for the raw tar archive. `read` must take all of it, or return `stop`. */
+export async function readArchive(
+  containerId: string,
+  root: string,
+  read: (pieces: AsyncIterable<TarPiece>) => Promise<'continue' | 'stop'>,
   {host, programs}: Docker,
 ): Promise<Result<void, Failure>> {
   const program = {command: 'docker', args: ['cp', `${containerId}:${root}`, '-'], host}
@@ -39,9 +64,11 @@ export async function visitFiles(
   child.stdin.end()
 
   const splitter = new TarSplitter()
-  for await (const file of filesIn(child.stdout, splitter, root)) {
-    if (visit(file) === 'continue') continue
+  async function* pieces(): AsyncGenerator<TarPiece> {
+    for await (const chunk of child.stdout) yield* splitter.split(chunk)
+  }
 
+  if ((await read(pieces())) === 'stop') {
     stop()
     return ok()
   }
@@ -51,27 +78,24 @@ export async function visitFiles(
   return splitter.isComplete ? ok() : fail('unexpected', `docker cp sent only a part of ${root}`)
 }
 
-async function* filesIn(
-  chunks: AsyncIterable<Buffer>,
-  splitter: TarSplitter,
-  root: string,
-): AsyncGenerator<ContainerFile> {
-  let file: ContainerFile | undefined
-  for await (const chunk of chunks) {
-    for (const piece of splitter.split(chunk)) {
-      if (piece.kind === 'header') {
-        const {modifiedAt, name, storedBytes, type} = piece.header
-        // The archive begins with the last name of `root`.
-        const path = root + name.replace(/^[^/]*/, '').replace(/\/$/, '')
-        file = {path, type, bytes: storedBytes, modifiedAt: modifiedAt * 1000, head: ''}
-      } else if (piece.kind === 'contents' && file !== undefined) {
-        file = {...file, head: file.head + piece.bytes.toString('latin1', 0, HEAD_BYTES - file.head.length)}
-      }
+/** Returns the path in the container of a name in the archive of `root`, which begins with the last name of `root`. */
+export function pathInContainer(root: string, name: string): string {
+  return root + name.replace(/^[^/]*/, '').replace(/\/$/, '')
+}
 
-      if (file !== undefined && file.head.length === Math.min(file.bytes, HEAD_BYTES)) {
-        yield file
-        file = undefined
-      }
+async function* filesIn(pieces: AsyncIterable<TarPiece>, root: string): AsyncGenerator<ContainerFile> {
+  let file: ContainerFile | undefined
+  for await (const piece of pieces) {
+    if (piece.kind === 'header') {
+      const {modifiedAt, name, storedBytes, type} = piece.header
+      file = {path: pathInContainer(root, name), type, bytes: storedBytes, modifiedAt: modifiedAt * 1000, head: ''}
+    } else if (piece.kind === 'contents' && file !== undefined) {
+      file = {...file, head: file.head + piece.bytes.toString('latin1', 0, HEAD_BYTES - file.head.length)}
+    }
+
+    if (file !== undefined && file.head.length === Math.min(file.bytes, HEAD_BYTES)) {
+      yield file
+      file = undefined
     }
   }
 }

@@ -7,6 +7,7 @@ import type {HealthCheck} from '../../../core/settings/health-check.js'
 import {storedName, type ServiceSettings} from '../../../core/settings/settings.js'
 import type {TagEditor} from '../../../core/settings/tag-change.js'
 import {
+  savedFilesText,
   startTimeoutOf,
   type AgedUpdates,
   type AgeRule,
@@ -17,10 +18,12 @@ import {
   type ProbeFailure,
   type RollbackEffects,
   type RollbackPoint,
+  type SavedFiles,
   type Updater,
 } from '../../../core/settings/update.js'
 import {waitingImages, type ComposeService, type Container} from '../compose/types.js'
 import {familiarName, type OldImage} from '../image-names.js'
+import {pruneArchives} from '../layer/archive.js'
 import {withUsers} from '../power/providers.js'
 import {hostContainers} from '../power/stop-start.js'
 import {stoppedServices} from '../power/stopped-by-hand.js'
@@ -28,7 +31,7 @@ import {baselineOf, StackHealth, testsApplication} from './health.js'
 import {ageImages, describeImage, type ChangedImage} from './image-age.js'
 import {ImageStore, type ImageIds} from './image-store.js'
 import {digestImages, isUpdatable, outdatedImages, pinnedImages, pullImages, uncheckedImages} from './pull.js'
-import {layerWarnings, lossesOfUpdate, type DataContext} from './replaced-data.js'
+import {layerWarnings, lossesOfUpdate, saveReplacedFiles, type DataContext} from './replaced-data.js'
 import {RollbackImages, type ServiceImages} from './rollback-images.js'
 import type {Stack} from './stack.js'
 import {outdatedContainers, switchImages, type ImageChange} from './switch.js'
@@ -41,7 +44,7 @@ const IMAGE_ID = /^sha256:\w+$/
  * 1. `available` pulls the newest images, and leaves the containers alone.
  * 2. `applyAge` holds back images that are younger than `min_age`.
  * 3. `dataLosses` accounts for the data of the containers that would be replaced.
- * 4. `createRollbackPoint` tags the current images.
+ * 4. `saveFiles` saves their other files, and `createRollbackPoint` tags the current images.
  * 5. `apply` recreates the containers with the new images.
  * 6. `probe` checks that they come up, and stay up.
  * 7. `rollBack` recreates them with the images of step 4, if the update has failed.
@@ -49,6 +52,7 @@ const IMAGE_ID = /^sha256:\w+$/
  * A resumed run or a manual rollback starts at a later step, with a new instance.
  */
 export class ImageUpdates implements Updater {
+  readonly #name: string
   readonly #stack: Stack
   readonly #daemon: DataContext
   readonly #clock: Clock
@@ -68,6 +72,7 @@ export class ImageUpdates implements Updater {
     programs: Programs,
     clock: Clock,
   ) {
+    this.#name = service.name
     this.#stack = stack
     this.#daemon = {host: service.update?.host ?? service.host, programs, waived: service.notBackedUp ?? []}
     this.#clock = clock
@@ -136,6 +141,17 @@ export class ImageUpdates implements Updater {
     return this.#readServices().andThen(({services}) => this.#lossesOf(services, images))
   }
 
+  async saveFiles(updates: readonly AvailableUpdate[]): Promise<Result<SavedFiles | undefined, Failure>> {
+    const newer = new Map(
+      [...(this.#lastCheck?.newest ?? [])].filter(([image]) => updates.some(({name}) => name === image)),
+    )
+    return this.#readServices().andThen(({services}) => this.#save({services, newer, older: new Map()}))
+  }
+
+  async pruneSavedFiles(): Promise<Result<unknown, Failure>> {
+    return pruneArchives(this.#clock.now(), this.#daemon)
+  }
+
   async baseline(): Promise<Result<Baseline, Failure>> {
     return (await this.#stack.containers()).map((containers) => baselineOf(containers))
   }
@@ -172,13 +188,16 @@ export class ImageUpdates implements Updater {
 
         const held = only === undefined ? [] : services.filter(({image = ''}) => !newer.has(image))
         const older = currentImages(held, yield* await this.#stack.containers())
+        // The old containers have kept running since the first attempt saved their files.
+        const saved = again ? yield* this.#save({services, newer, older}) : undefined
+        const warnings = compact([saved && savedFilesText(saved)])
         yield* this.#switch({services, stopped, newer, older, areNewest: only === undefined})
-        if (this.#health.isHalfReplaced) return ok({warnings: []})
+        if (this.#health.isHalfReplaced) return ok({warnings})
 
         const containers = yield* await this.#stack.containers()
         const previous = yield* this.#rollbackImages.find(run, namesOf(services))
         const updates = yield* this.#describe(replacedImages(services, containers, previous))
-        return ok({warnings: [], updates})
+        return ok({warnings, updates})
       }.bind(this),
     )
   }
@@ -203,6 +222,13 @@ export class ImageUpdates implements Updater {
     return safeTry(
       async function* (this: ImageUpdates) {
         const {change, previous} = yield* this.#planRollback(run)
+        const saved = await this.#save(change, true)
+        const note = saved.match(
+          (files) => files && savedFilesText(files),
+          ({message}) => `could not save the files outside the mounts: ${message}`,
+        )
+        if (note !== undefined) this.#daemon.programs.onWarning?.(`${this.#name}: the rollback ${note}`)
+
         yield* this.#switch(change)
         return this.#health.isHalfReplaced ? ok() : checkRolledBack(yield* await this.#stack.containers(), previous)
       }.bind(this),
@@ -313,6 +339,24 @@ export class ImageUpdates implements Updater {
         }
 
         return ok({change: {services, stopped, newer: new Map(), older, areNewest: false}, previous})
+      }.bind(this),
+    )
+  }
+
+  #save(
+    change: Pick<ImageChange, 'newer' | 'older' | 'services'>,
+    isRollback = false,
+  ): ResultAsync<SavedFiles | undefined, Failure> {
+    return safeTry(
+      async function* (this: ImageUpdates) {
+        const members = (yield* await this.#stack.containers()).filter(({service = ''}) =>
+          namesOf(change.services).includes(service),
+        )
+        const outdated = outdatedContainers(members, change)
+        return saveReplacedFiles(
+          {service: this.#name, members, outdated, isRollback, now: this.#clock.now()},
+          this.#daemon,
+        )
       }.bind(this),
     )
   }

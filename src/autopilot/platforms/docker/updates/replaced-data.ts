@@ -1,13 +1,16 @@
 /** Accounts for the data of the containers that an update or a rollback replaces. */
 
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
-import type {Failure} from '../../../../domain/failure.js'
+import {fail, type Failure} from '../../../../domain/failure.js'
 import {prose} from '../../../../domain/text/advice.js'
 import {isWithin} from '../../../core/programs/paths.js'
-import type {DataLoss} from '../../../core/settings/update.js'
+import type {DataLoss, SavedFiles} from '../../../core/settings/update.js'
 import type {Docker} from '../backup/definitions.js'
 import type {ComposeService, Container} from '../compose/types.js'
-import {findLayerData, mountingSteps, type LayerData} from '../layer/data.js'
+import {isOversized} from '../layer/added-files.js'
+import {saveFiles, type AddedFiles} from '../layer/archive.js'
+import {mountingSteps, readLayer} from '../layer/data.js'
+import type {LayerData} from '../layer/files.js'
 import {withUsers} from '../power/providers.js'
 import {hostContainers} from '../power/stop-start.js'
 import {findStrandedVolumes, type StrandedVolume} from './volumes.js'
@@ -32,7 +35,7 @@ export function lossesOfUpdate(
     const losses: Omit<DataLoss, 'name'>[] = []
     // The containers that share a network or processes are replaced together.
     for (const container of withUsers(containers, yield* hostContainers(context))) {
-      const found = yield* findLayerData(container, waived, context)
+      const {data: found} = yield* readLayer(container, waived, context)
       if (found.length > 0) losses.push(layerLoss(container, found, context))
     }
 
@@ -47,6 +50,48 @@ export function lossesOfUpdate(
   })
 }
 
+interface Replacement {
+  readonly service: string
+  /** The containers that get another image. */
+  readonly outdated: readonly Container[]
+  /** The containers of the service, which Compose also replaces if their settings were edited. */
+  readonly members: readonly Container[]
+  /** In ms since 1970. */
+  readonly now: number
+  /** A rollback is never refused, so it also saves data that needs a mount, and leaves out what is too large. */
+  readonly isRollback?: boolean
+}
+
+/**
+ * Saves the added files of the containers that may be replaced. Returns undefined if there are none. Fails like
+ * `saveFiles`, and with `refused` if a container has got data since `lossesOfUpdate`, as during a long backup.
+ */
+export function saveReplacedFiles(
+  {isRollback = false, members, now, outdated, service}: Replacement,
+  context: DataContext,
+): ResultAsync<SavedFiles | undefined, Failure> {
+  return safeTry(async function* () {
+    const replaced = withUsers(outdated, yield* hostContainers(context))
+    const others = members.filter(({id}) => !replaced.some((container) => container.id === id))
+    const all: AddedFiles[] = []
+    for (const container of [...replaced, ...others]) {
+      const read = await readLayer(container, context.waived, context)
+      // `switchImages` leaves such a container alone.
+      if (others.includes(container) && (read.isErr() || read.value.data.length > 0)) continue
+
+      const {added, data} = yield* read
+      if (data.length > 0 && !isRollback) {
+        const {hint, problem} = layerLoss(container, data, context)
+        return fail('refused', problem, {hint, details: {reason: 'would-lose-data'}})
+      }
+
+      if (added.length > 0 && !isOversized(added)) all.push({container, added})
+    }
+
+    return all.length === 0 ? ok(undefined) : saveFiles(service, all, now, context)
+  })
+}
+
 /**
  * Names the data in the containers' own layers, for the plan of a rollback or a restore. Neither is ever refused for
  * it, so a container that cannot be read only gets a line too.
@@ -55,7 +100,7 @@ export async function layerWarnings(containers: readonly Container[], context: D
   const warnings: string[] = []
   for (const container of containers) {
     const {name} = container
-    const found = await findLayerData(container, context.waived, context)
+    const found = await readLayer(container, context.waived, context).map(({data}) => data)
     if (found.isErr()) {
       warnings.push(`cannot tell whether ${name} keeps data outside its mounts: ${found.error.message}`)
     } else if (found.value.length > 0) {

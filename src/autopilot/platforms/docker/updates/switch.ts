@@ -4,7 +4,7 @@ import type {Failure} from '../../../../domain/failure.js'
 import {awakeTime, type Clock} from '../../../../domain/time/clock.js'
 import type {ComposeService, Container} from '../compose/types.js'
 import {namesOnHost, type OldImage} from '../image-names.js'
-import {findLayerData} from '../layer/data.js'
+import {readLayer} from '../layer/data.js'
 import {withUsers} from '../power/providers.js'
 import {stoppedServices} from '../power/stopped-by-hand.js'
 import type {StackHealth} from './health.js'
@@ -106,8 +106,8 @@ async function servicesToLeaveAlone(
   const untouched: Container[] = []
   for (const container of working.filter(({service}) => !replaced.includes(service))) {
     const mayHaveData = () =>
-      findLayerData(container, context.waived, context).match(
-        ({length}) => length > 0,
+      readLayer(container, context.waived, context).match(
+        ({data}) => data.length > 0,
         () => true,
       )
     if (renamed.has(container.service ?? '') || (await mayHaveData())) untouched.push(container)

@@ -447,10 +447,10 @@ describe('file backups', () => {
       const repository = lab.at('backups/restic')
       useRepository(repository, 'wrong')
       const {hint} = expectErr(await lab.list())
-      expect(hint).to.contain('the repository was created with').and.to.contain(`${repository}.password`)
+      expect(hint).to.contain('the current password of the repository').and.to.contain(`${repository}.password`)
       // The address of a server may contain a password.
       useRepository(`local:${repository}`, 'wrong')
-      expect(expectErr(await lab.list()).hint).to.equal('Use the password that the repository was created with')
+      expect(expectErr(await lab.list()).hint).to.equal('Use the current password of the repository')
     })
   })
 

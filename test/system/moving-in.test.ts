@@ -1,4 +1,5 @@
 import {execFileSync} from 'node:child_process'
+import {randomBytes} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
 import {expect} from 'chai'
@@ -23,8 +24,8 @@ describe('moving in with a repository that plain restic has filled', () => {
     return outcome
   }
 
-  const rows = async (line: string): Promise<Record<string, unknown>[]> =>
-    JSON.parse((await autopilot(`${line} --json`)).stdout)
+  const rows = async (line: string, exitCode = 0): Promise<Record<string, unknown>[]> =>
+    JSON.parse((await autopilot(`${line} --json`, exitCode)).stdout)
 
   function restic(...args: string[]): string {
     const login = ['--repo', at('old'), '--password-file', at('password'), '--no-cache']
@@ -87,6 +88,96 @@ describe('moving in with a repository that plain restic has filled', () => {
     await autopilot('remove photos --delete-backups --yes')
     expect(snapshotIds()).to.include.members(owned)
     restic('check', '--read-data')
+  })
+
+  it('names the snapshots of other paths, and searches and restores them by their ID', async () => {
+    folder.write('userdata/photos/wedding.txt', 'a wedding')
+    restic('backup', at('userdata/photos'))
+    const id = snapshotIds()[0]!.slice(0, 8)
+    const init = await autopilot('init --yes --folder home/photos --root old --password-file password')
+    await autopilot('backup run')
+    for (const {stderr} of [init, await autopilot('backup list'), await autopilot('backup find wedding')]) {
+      expect(stderr)
+        .to.contain(`${at('userdata/photos')} in 1 restic snapshot`)
+        .and.to.contain(`--backup ${id}`)
+    }
+
+    const file = at('userdata/photos/wedding.txt')
+    expect(await rows(`backup find wedding --backup ${id}`)).to.have.nested.property('[0].path', file)
+    await autopilot('backup find wedding --backup 00000000', EXIT_CODES['not-found'])
+    await autopilot(`restore photos --backup ${id} --yes`, EXIT_CODES.usage)
+    await autopilot(`restore photos --backup ${id} --path ${file} --to one`)
+    await autopilot(`restore photos --backup ${id} --to all`)
+    expect([folder.read('one/wedding.txt'), folder.read(`all${file}`)]).to.deep.equal(['a wedding', 'a wedding'])
+  })
+
+  it('says where it has copied the password, and names that file when the password has changed', async () => {
+    const {stderr} = await autopilot('init --yes --folder home/photos --root old --password-file password')
+    const copy = backupSettings().repository_password_file
+    expect(stderr).to.contain(`copied the repository password to ${copy}`)
+
+    folder.write('new', 'a new password', 0o600)
+    restic('key', 'passwd', '--new-password-file', at('new'))
+    const failed = await runCommand(['autopilot', 'backup', 'run', 'photos'], {configDir: at('settings')})
+    expect(failed.stdout + failed.stderr).to.contain(`read from ${copy}`)
+  })
+
+  describe('whose data nobody has read', () => {
+    const status = async (exitCode = 0) => (await rows('status', exitCode))[0]!
+    const states = async () => (await rows('backup list')).filter((row) => !row['isExternal']).map(({state}) => state)
+
+    /** Saves a photo with plain restic. The address `local:` makes the repository count as remote. */
+    function inherit(backup: object): void {
+      fs.writeFileSync(at('home/photos/large.jpg'), randomBytes(500_000))
+      restic('backup', at('home/photos'))
+      const services = [{name: 'photos', type: 'generic', backup_paths: [at('home/photos')]}]
+      folder.write(CONFIG, JSON.stringify({backup, services}), 0o600)
+    }
+
+    const login = (prefix: string) => ({repository: prefix + at('old'), repository_password_file: at('password')})
+
+    function damagePhoto(): void {
+      const files = fs.globSync(at('old/data/*/*'))
+      const pack = files.find((file) => fs.statSync(file).size > 100_000)!
+      fs.chmodSync(pack, 0o600)
+      fs.writeFileSync(pack, fs.readFileSync(pack).fill(0, 50_000, 54_096))
+    }
+
+    it('finds old damage in a local repository with the first backup, whatever the budget', async () => {
+      inherit({...login(''), read_back: 0})
+      damagePhoto()
+      await autopilot('backup run photos', EXIT_CODES['check-failed'])
+      expect(await states()).to.deep.equal(['damaged'])
+    })
+
+    it('leaves backups in a remote repository unverified until it is read, and prunes them meanwhile', async () => {
+      inherit({...login('local:'), read_back: 0, retention: {keep_last: 1}})
+      const {stdout} = await autopilot('backup run')
+      expect(stdout).to.match(
+        /unverified: .* 0% has been read.*\(\d+(\.\d+)? KiB\):\s+homelab autopilot backup verify photos/,
+      )
+      await autopilot('backup run')
+      expect(await states()).to.deep.equal(['unverified'])
+      const unread = await status(EXIT_CODES['check-failed'])
+      expect(unread).to.include({backup: 'unverified', state: 'unknown'})
+      expect(unread['findings']).to.have.length(1).and.to.have.nested.property('[0].kind', 'slow-read-back')
+
+      await autopilot('backup verify photos')
+      expect(await status())
+        .to.include({backup: 'ok', state: 'ok'})
+        .and.not.to.have.property('findings')
+    })
+
+    it('counts an unverified copy as made, and finds its damage when it is read', async () => {
+      inherit({root: at('backups'), backend: 'restic', copies: [{name: 'far', ...login('local:'), read_back: 0}]})
+      damagePhoto()
+      await autopilot('backup run')
+      expect((await autopilot('backup copy photos')).stdout).to.contain('is already in far')
+      expect(await status(EXIT_CODES['check-failed'])).to.have.nested.property('copies[0].state', 'unverified')
+
+      await autopilot('backup verify photos --from far', EXIT_CODES['check-failed'])
+      expect(await states()).to.deep.equal(['ok', 'damaged'])
+    })
   })
 
   it('refuses an existing repository without its password, and names the flag', async () => {

@@ -4,7 +4,7 @@ import {nextScheduled} from '../../domain/time/schedule.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {copyTargets, isActive, primaryTarget, type BackupTarget} from '../core/settings/target.js'
 import type {Receipt} from '../core/state/catalog-records.js'
-import {assess, isUsable} from './catalog/verdict.js'
+import {assess, isStored, isUsable} from './catalog/verdict.js'
 import {overdueForPruning} from './prune.js'
 
 /**
@@ -21,7 +21,7 @@ export function dueCopies(autopilot: Autopilot, pauseMs = 0): BackupTarget[] {
     if (catalog.owningJob(target) !== undefined || catalog.owningJob(primary)?.isRunning) return false
 
     const backup = backupToCopy(autopilot, primary)
-    const copies = catalog.replicas(target).filter((copy) => assess(copy).condition === 'ok')
+    const copies = catalog.replicas(target).filter((copy) => isStored(copy))
     if (backup === undefined || isSynced || copies.some(({receipt}) => receipt.run === backup.run)) return false
 
     const last = state.lastStep(target.name, 'copy')

@@ -30,13 +30,12 @@ import {
   ALL_SERVICES,
   canAcknowledge,
   isOmission,
-  noticeExpiry,
   reconcile,
   type FindingChanges,
   type FindingScope,
 } from './catalog/findings.js'
 import {targetStatus} from './catalog/target-status.js'
-import {assess} from './catalog/verdict.js'
+import {assess, isStored} from './catalog/verdict.js'
 import {plural, findingReport, findingReports} from './finding-alerts.js'
 import {dismissPaused, isAboutPaused, isJustResumed} from './paused-destinations.js'
 import {hasDeletedRecentBackup} from './requested-deletions.js'
@@ -270,11 +269,11 @@ export function findingToAcknowledge({catalog}: Autopilot, id: string): Result<S
 }
 
 /** Closes a notice. The backups that it holds can be pruned after the next backup. */
-export function acknowledge(autopilot: Autopilot, finding: StoredFinding): void {
+export function acknowledge(autopilot: Autopilot, finding: StoredFinding, text = 'the notice was acknowledged'): void {
   const {catalog, settings, state, timing} = autopilot
   state.transaction(() => {
     catalog.saveFinding({acknowledgedAt: timing.now(), ...finding})
-    autopilot.ledger.report([findingSubject(finding)], [], {text: 'the notice was acknowledged'})
+    autopilot.ledger.report([findingSubject(finding)], [], {text})
 
     // The acknowledgement covers only the backups that are damaged or missing now. Any further damage is reported
     // again.
@@ -295,16 +294,6 @@ export function acknowledge(autopilot: Autopilot, finding: StoredFinding): void 
   })
 }
 
-/**
- * Closes a service's notices that are older than 90 days.
- * @param now the time of the previous backup, so that a single run with a wrong clock releases no held backup
- */
-export function expireNotices(autopilot: Autopilot, service: string, now: number): void {
-  for (const finding of autopilot.catalog.openFindings(service)) {
-    if ((noticeExpiry(finding) ?? Infinity) <= now) acknowledge(autopilot, finding)
-  }
-}
-
 function replicaFindings(autopilot: Autopilot, target: BackupTarget): FindingDraft[] {
   const {destination, service} = target
   const backupOrCopy = destination.isPrimary ? 'backup' : 'copy'
@@ -320,7 +309,7 @@ function replicaFindings(autopilot: Autopilot, target: BackupTarget): FindingDra
   if (damaged[0] !== undefined) {
     const count = damaged.length === 1 ? `damaged ${backupOrCopy}` : `${damaged.length} damaged ${plural(backupOrCopy)}`
     // The usual advice for a damaged backup is to back up again. That is pointless if the newest backup is intact.
-    const isSuperseded = newest !== undefined && assess(newest).condition === 'ok'
+    const isSuperseded = newest !== undefined && isStored(newest)
     drafts.push({
       code: 'replica-damaged',
       subject: '',

@@ -42,6 +42,7 @@ export const CONTENT_FINDINGS = FINDING_CODES.filter(
       'dump-not-loadable',
       'exclude-pattern',
       'guest-disk-full',
+      'hold-expired',
       'installation-cloned',
       'job-setting',
       'low-space',
@@ -51,6 +52,7 @@ export const CONTENT_FINDINGS = FINDING_CODES.filter(
       'part-unsaved',
       'prune-failed',
       'shared-disk',
+      'slow-read-back',
       'storage-setting',
       'taken-over',
       'test-unconfirmed',
@@ -134,6 +136,14 @@ export function inspectBackup(
     if (previous !== undefined && diff?.isOk() === true) modified.set(previous.receipt.run, diff.value)
     if (written.sameAs !== undefined) modified.set(written.sameAs.run, new Set())
 
+    const fileCounts = readFiles && (await countChanges(earlier, {files, modified}, readFiles))
+    // A backup that has all files of the last one has lost nothing more. Sizes and times suffice for these comparisons.
+    const mayHaveLost = fileCounts === undefined || fileCounts.changed + fileCounts.deleted > 0
+    if (earlierFiles !== undefined && mayHaveLost) {
+      const lists = await heldFileLists(earlier, history?.references ?? [], readFiles!)
+      for (const [reference, list] of lists) earlierFiles.set(reference, list)
+    }
+
     const input = {
       service,
       isAudited: isInCluster(service),
@@ -145,7 +155,6 @@ export function inspectBackup(
       ...defined({previous, history, earlierFiles}),
     }
     const inspection = Result.fromThrowable(inspect)(input).unwrapOr(undefined) ?? withoutComparison(input)
-    const fileCounts = readFiles && (await countChanges(earlier, {files, modified}, readFiles))
     return ok({...inspection, fileCounts})
   })
 }

@@ -1,7 +1,8 @@
 /** What an edit of the config file means for the existing backups. */
 
-import {keepsLess} from '../../domain/backup/retention-change.js'
-import type {Retention} from '../../domain/backup/retention.js'
+import {keepsLess, outlivedBackups} from '../../domain/backup/retention-change.js'
+import {keepsAll, type Retention} from '../../domain/backup/retention.js'
+import {compact} from '../../domain/compact.js'
 import {counted} from '../../domain/text/lines.js'
 import {DAY_MS} from '../../domain/time/duration.js'
 import {formatDate} from '../../domain/time/format.js'
@@ -10,7 +11,8 @@ import type {Autopilot} from '../core/autopilot.js'
 import type {AutopilotSettings} from '../core/settings/settings.js'
 import {destinationsOf, retentionAt, scheduleOf, targetsOf, type BackupTarget} from '../core/settings/target.js'
 import type {Receipt, Replica} from '../core/state/catalog-records.js'
-import {expiredAt, overdueForPruning} from './prune.js'
+import {expiredAmong, expiredAt, overdueForPruning} from './prune.js'
+import {isManaged} from './scan.js'
 
 type Policies = Map<string, Retention>
 
@@ -56,7 +58,12 @@ export function retentionLosses(
   for (const target of allTargets(after)) {
     const old = previous.get(target.name)
     const displaced = before && old ? displacedBackups(autopilot, paceOf(before, old), paceOf(after, target)) : []
-    const all = [...newlyExpired(autopilot, old, target), ...displaced]
+    const managed = autopilot.catalog.replicas(target).filter((replica) => isManaged(autopilot, replica))
+    const outlived = without(
+      outlivedAmong(autopilot, after, target, managed),
+      before && old ? [...outlivedAmong(autopilot, before, old, managed), ...expiredAt(autopilot, old, Infinity)] : [],
+    )
+    const all = [...newlyExpired(autopilot, old, target), ...displaced, ...outlived]
     const lost = [...new Map(all.map((receipt) => [receipt.id, receipt])).values()]
     if (lost.length === 0) continue
 
@@ -70,6 +77,77 @@ export function retentionLosses(
   }
 
   return warnings
+}
+
+/** Returns the backups that the next runs will delete, because they are too old for the policy of a target. */
+export function outlivedAmong(
+  autopilot: Autopilot,
+  settings: AutopilotSettings,
+  target: BackupTarget,
+  replicas: readonly Replica[],
+): Receipt[] {
+  if (autopilot.catalog.scan(target)?.isPrunedByServer) return []
+
+  const now = autopilot.timing.now()
+  // With a newer backup and the strictest policy, only the held and protected ones stay.
+  const prunable = expiredAmong(autopilot, target, [plannedAt(now), ...replicas], now, {last: 1})
+  const pruner = {
+    keep: retentionAt(target),
+    runsPerDay: runsPerDay(paceOf(settings, target).schedule, now, settings.timeZone),
+  }
+  const items = prunable.map((receipt) => ({receipt, time: receipt.time / 1000}))
+  return outlivedBackups(items, pruner, {time: now / 1000, timeZone: settings.timeZone}).map(({receipt}) => receipt)
+}
+
+/** Says what the retention policy keeps of each schedule that has changed, and now has several backups a day. */
+export function frequentBackupNotes(
+  before: AutopilotSettings | undefined,
+  after: AutopilotSettings,
+  now: number,
+): string[] {
+  const notes = allTargets(after)
+    .filter(({destination}) => destination.isPrimary && destination.prune)
+    .map((target) => {
+      const {name} = target.service
+      const schedule = scheduleOf(after, target.service)
+      const old = before?.services.find((service) => service.name === name)
+      if (before !== undefined && schedule === (old?.schedule ?? before.backup.schedule)) return undefined
+
+      const perDay = runsPerDay(schedule, now, after.timeZone)
+      return perDay > 1.5 ? {name, kept: keptText(retentionAt(target), perDay)} : undefined
+    })
+  return [...Map.groupBy(compact(notes), ({kept}) => kept)].map(([kept, group]) => {
+    const subject = group.length === 1 ? group[0]!.name : counted(group.length, 'service')
+    return `For ${subject}, the retention policy keeps ${kept}`
+  })
+}
+
+function keptText(retention: Retention, perDay: number): string {
+  if (keepsAll(retention)) return 'every backup'
+
+  const {daily = 0, hourly = 0, last = 0, monthly = 0, weekly = 0, yearly = 0} = retention
+  const lastHours = Math.max(1, Math.round((last * 24) / perDay))
+  const rules = Object.entries({hourly, daily, weekly, monthly, yearly}).filter(([, count]) => count > 0)
+  const kept = compact([
+    last > 0 && `the last ${counted(last, 'backup')} (about ${counted(lastHours, 'hour')})`,
+    rules.length > 0 && `${rules.map(([rule, count]) => `${count} ${rule}`).join(', ')} backups`,
+  ]).join(', plus ')
+  return hourly > 0 || lastHours >= 24 ? kept : `${kept}. To keep more of the last day, add keep_hourly: 24 to it`
+}
+
+function runsPerDay(schedule: string, now: number, timeZone: string): number {
+  const times = runTimes(schedule, now, timeZone)
+  if (times.length === MAX_PREVIEW_RUNS) return (MAX_PREVIEW_RUNS * DAY_MS) / (times.at(-1)! - now)
+  if (times.length > 1) return (times.length * DAY_MS) / PREVIEW_MS
+
+  // A weekly or rarer schedule.
+  const first = nextScheduled(schedule, now / 1000, timeZone)
+  const second = first && nextScheduled(schedule, first, timeZone)
+  return first && second ? DAY_MS / 1000 / (second - first) : 0
+}
+
+function plannedAt(time: number): Replica {
+  return {receipt: {id: '', run: '', time, sizeBytes: 0}, observations: [{kind: 'read', at: time, sizeBytes: 0}]}
 }
 
 function newlyExpired(autopilot: Autopilot, old: BackupTarget | undefined, target: BackupTarget): Receipt[] {
@@ -98,10 +176,7 @@ function displacedBackups(autopilot: Autopilot, old: Pace, next: Pace): Receipt[
   if (!isMoreFrequent(next.schedule, old.schedule, now, timeZone)) return []
 
   const expiredWith = ({schedule, target}: Pace): Receipt[] => {
-    const planned = runTimes(schedule, now, timeZone).map((time): Replica => ({
-      receipt: {id: '', run: '', time, sizeBytes: 0},
-      observations: [{kind: 'read', at: time, sizeBytes: 0}],
-    }))
+    const planned = runTimes(schedule, now, timeZone).map((time) => plannedAt(time))
     return expiredAt(autopilot, target, now + PREVIEW_MS, planned)
   }
 

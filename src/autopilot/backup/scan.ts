@@ -39,6 +39,7 @@ import {externalBackups} from './external.js'
 import {applyFindings, reviewTarget} from './findings.js'
 import {protectedRuns} from './protections.js'
 import {requestedDeletions} from './requested-deletions.js'
+import {reviewUnreadData} from './unread-data.js'
 
 /**
  * Maximum length of a host name read from another installation's backups, which are untrusted. This is the limit that
@@ -58,7 +59,7 @@ interface ScanResult {
   readonly destination: Destination
   /** The backups at the destination that belong to another machine, config file or guest. */
   readonly foreign: readonly Backup[]
-  /** Empty without `withExternal`. */
+  /** All snapshots that the owner made with restic itself. Empty without `withExternal`. */
   readonly external: readonly Backup[]
 }
 
@@ -131,6 +132,8 @@ export function scanTarget(
     const foreign = state.transaction(() =>
       recordListing(autopilot, target, withLaterChanges(listing, before, catalog.replicas(target)), known),
     )
+    if (destination.isPooled) reviewUnreadData(autopilot, target, listing.unread)
+
     return ok({destination, foreign, external: externalBackups(autopilot, target.service, listing.external ?? [])})
   }).orTee((failed) => {
     if (signal.aborted) return

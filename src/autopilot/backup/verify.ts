@@ -134,8 +134,10 @@ export function scrubTarget(
   return safeTry(async function* () {
     let remainingBytes = budgetBytes
     let hasDamage = false
+    let hasRead = false
     const read = (receipt: Receipt): ResultAsync<void, Failure> =>
       readReplica(autopilot, target, destination, receipt, 'routine').map((damage) => {
+        hasRead = true
         hasDamage ||= damage !== undefined
       })
 
@@ -158,7 +160,8 @@ export function scrubTarget(
     }
 
     // Damage in a repository can affect several backups. Rescan the destination to record all affected ones.
-    if (hasDamage) yield* scanTarget(autopilot, target)
+    // A read also advances the check of a repository's earlier data, which only a scan records.
+    if (hasDamage || (hasRead && catalog.scan(target)?.unread !== undefined)) yield* scanTarget(autopilot, target)
     // Holds are otherwise set and released after a backup run, which such a guest does not get.
     if (hasJob && budgetBytes === Infinity && !autopilot.state.isTemporary) {
       yield* protectHeld(autopilot, target, destination)
@@ -296,6 +299,7 @@ export function verifyTarget(
       else if ('isUnsigned' in backup) problems.push(`backup ${backup.id} can be read, but ${UNSIGNED}`)
     }
 
+    if (autopilot.catalog.scan(target)?.unread !== undefined) yield* scanTarget(autopilot, target)
     if (problems.length + flaws.length === 0) return ok({checked: chosen.map(({id}) => id)})
 
     const {name} = target.service

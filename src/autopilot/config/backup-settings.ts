@@ -1,3 +1,4 @@
+import {absolute} from '../../config/format/settings-of.js'
 import {KEEP_RULES, type Retention} from '../../domain/backup/retention.js'
 import {defined} from '../../domain/defined.js'
 import {dictionary} from '../../domain/dictionary.js'
@@ -37,6 +38,7 @@ export function backupOf(raw: RawBackup, reading: ConfigContext): BackupSettings
       isShared: enabled(direct)?.shared,
       repository: raw.repository,
       repositoryPassword: secretOf(raw, 'repository_password', reading),
+      repositoryPasswordSource: passwordSourceOf(raw, reading),
       maxAgeMs: raw.max_age === undefined ? undefined : parseConfigDuration(raw.max_age).unwrapOr(undefined),
       readBack: raw.read_back === undefined ? undefined : parseReadBack(raw.read_back).unwrapOr(undefined),
       compressionLevel: raw.compression_level,
@@ -48,6 +50,14 @@ export function backupOf(raw: RawBackup, reading: ConfigContext): BackupSettings
     retention: retentionOf(raw),
     compression: raw.compression === false ? 'none' : (raw.compression_algorithm ?? 'zstd'),
   }
+}
+
+function passwordSourceOf(raw: RawBackup, reading: ConfigContext): string | undefined {
+  const {repository_password_env: variable, repository_password_file: file} = raw
+  if (raw.repository_password !== undefined) return 'repository_password in the config file'
+  if (file !== undefined) return absolute(file, reading)
+  if (variable !== undefined) return `the environment variable ${variable}`
+  return raw.repository_password_command === undefined ? undefined : 'the output of repository_password_command'
 }
 
 function serverLoginOf(raw: RawBackup['proxmox_backup_server'], reading: ConfigContext): BackupSettings['serverLogin'] {

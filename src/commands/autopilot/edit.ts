@@ -1,7 +1,7 @@
 import path from 'node:path'
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {jobConflicts, mayConflictWithJob} from '../../autopilot/backup/job-settings.js'
-import {mayKeepLess, retentionLosses} from '../../autopilot/backup/retention-losses.js'
+import {frequentBackupNotes, mayKeepLess, retentionLosses} from '../../autopilot/backup/retention-losses.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {describeKeys} from '../../autopilot/config/key-help.js'
 import {checkUnambiguous, findAutopilotFile} from '../../autopilot/config/load.js'
@@ -101,7 +101,9 @@ export default class AutopilotEdit extends AutopilotCommand {
     const load = (text: string, guests: readonly KnownGuest[] = []) =>
       this.load({file, text, guests, onUnapproved() {}})
     const edited = await this.unwrap(load(after))
-    if (!mayKeepLess((await load(before)).unwrapOr(undefined), edited, this.runtime.now())) return
+    const unedited = (await load(before)).unwrapOr(undefined)
+    for (const note of frequentBackupNotes(unedited, edited, this.runtime.now())) this.note(note)
+    if (!mayKeepLess(unedited, edited, this.runtime.now())) return
 
     const autopilot = await this.openWith(edited, 'read')
     const guests = autopilot.state.guests()

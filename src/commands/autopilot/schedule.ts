@@ -1,7 +1,7 @@
 import {Args, Flags} from '@oclif/core'
 import {ok, type Result} from 'neverthrow'
 import {jobConflicts} from '../../autopilot/backup/job-settings.js'
-import {mayKeepLess, retentionLosses} from '../../autopilot/backup/retention-losses.js'
+import {frequentBackupNotes, mayKeepLess, retentionLosses} from '../../autopilot/backup/retention-losses.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {replaceSetting} from '../../autopilot/config/insert.js'
 import {existingText} from '../../autopilot/config/load.js'
@@ -132,31 +132,39 @@ export default class AutopilotSchedule extends AutopilotCommand {
     const main = this.unwrap(checkEditable(target.file, environment))
     const before = file === target.file ? main : (existingText(file) ?? '')
     const changes = [{file, before, after: this.unwrap(edit(before))}]
-    await this.confirmLosses(changes, yes)
+    const notes = await this.confirmLosses(changes, yes)
     await this.unwrap(saveConfig(target, () => ok(changes), this.runtime.now()))
     this.note(`saved ${file}`)
+    for (const note of notes) this.note(note)
     if (this.deploymentRecord() !== undefined) {
       this.note(prose`To apply it in the container: ${homelab`autopilot deploy`}`)
     }
   }
 
-  /** Shows the backups that the new schedule expires, and ends the command unless the user agrees. */
-  private async confirmLosses(changes: readonly ConfigFileChange[], yes: boolean): Promise<void> {
+  /**
+   * Shows the backups that the new schedule expires, and ends the command unless the user agrees. Returns the notes about
+   * what is kept of frequent backups.
+   */
+  private async confirmLosses(changes: readonly ConfigFileChange[], yes: boolean): Promise<string[]> {
     const settings = await this.fileSettings()
     const target = {environment: this.environment, file: settings.file, signal: this.signal}
-    if (!mayKeepLess(settings, await this.unwrap(settingsAfter(target, changes)), this.runtime.now())) return
+    const now = this.runtime.now()
+    const edited = await this.unwrap(settingsAfter(target, changes))
+    if (!mayKeepLess(settings, edited, now)) return frequentBackupNotes(settings, edited, now)
 
     const autopilot = await this.openWith(settings, 'read')
     const withGuests = {...target, guests: autopilot.state.guests()}
     const before = await this.unwrap(settingsAfter(withGuests, []))
     const after = await this.unwrap(settingsAfter(withGuests, changes))
     const losses = retentionLosses(autopilot, before, after, {isDeployed: this.deploymentRecord() !== undefined})
-    if (losses.length === 0) return
+    const notes = frequentBackupNotes(before, after, now)
+    if (losses.length === 0) return notes
 
     for (const loss of losses) await this.warning(loss)
 
     this.note(prose`To keep more backups, first change the retention policy: ${homelab`autopilot edit`}`)
     await confirm(this, 'Save the new schedule?', {yes})
+    return notes
   }
 }
 

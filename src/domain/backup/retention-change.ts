@@ -2,10 +2,27 @@ import type {Result} from 'neverthrow'
 import type {Failure} from '../failure.js'
 import {formatPropertyString} from '../text/property-string.js'
 import {clockOf} from '../time/zone.js'
-import {decideRetention, KEEP_RULES, keepsAll, parseRetention, type Retention, type RetentionMark} from './retention.js'
+import {
+  decideRetention,
+  KEEP_RULES,
+  keepsAll,
+  parseRetention,
+  type KeepRule,
+  type Retention,
+  type RetentionMark,
+} from './retention.js'
 
 const DAY_SECONDS = 86_400
 const WEEK_DAYS = 7
+/** The days between two backups that a retention rule keeps. */
+export const RULE_DAYS: Readonly<Record<KeepRule, number>> = {
+  last: 0,
+  hourly: 1 / 24,
+  daily: 1,
+  weekly: 7,
+  monthly: 31,
+  yearly: 366,
+}
 
 /** A job or a command that backs up a guest to a storage, and then prunes all backups of the guest there. */
 export interface Pruner {
@@ -52,9 +69,40 @@ export function keepsLess(policy: Retention, other: Retention): boolean {
 }
 
 /**
+ * Returns the backups that a policy keeps only until enough new ones have arrived, because they are too old for its
+ * rules. For example, `keep-last=7` with nightly runs has no place for a backup of last month. The backups of the last
+ * day never count, because replacing them is the purpose of a policy.
+ * @param day the current time in seconds since 1970, and the time zone of the policy
+ */
+export function outlivedBackups<T extends {readonly time: number}>(
+  backups: readonly T[],
+  {keep, runsPerDay}: Pruner,
+  day: {readonly time: number; readonly timeZone: string},
+): T[] {
+  if (keepsAll(keep)) return []
+
+  const ageOf = ({time}: T): number => (day.time - time) / DAY_SECONDS
+  let older = backups.filter((backup) => ageOf(backup) > 1)
+  let reachDays = 0
+  const outlived: T[] = []
+  for (const rule of KEEP_RULES.filter((name) => (keep[name] ?? 0) > 0)) {
+    // A rule skips the period in which the one before it ends.
+    reachDays += (keep[rule]! + 1) * Math.max(RULE_DAYS[rule], 1 / runsPerDay)
+    const covered = older.filter((backup) => ageOf(backup) <= reachDays)
+    const items = covered.map((backup) => ({backup, time: backup.time, group: 'all'}))
+    const decisions = decideRetention(items, {[rule]: Infinity}, day.timeZone)
+    outlived.push(...decisions.filter(({mark}) => mark === 'remove').map(({item}) => item.backup))
+    older = older.filter((backup) => ageOf(backup) > reachDays)
+  }
+
+  return [...outlived, ...older]
+}
+
+/**
  * The backups of one guest on one storage that the new pruners delete earlier than the old ones. Each run adds a backup,
  * which counts towards the rules of all pruners. For a single daily job, only its next run counts, because any policy
  * deletes every backup in the end. Otherwise a week counts, in which frequent runs can crowd out the older backups.
+ * Backups that are too old for the new rules count in any case.
  * @param day any time of the first day in seconds since 1970, and the node's time zone
  */
 export function lostBackups<T extends Listed>(
@@ -74,7 +122,14 @@ export function lostBackups<T extends Listed>(
     {old: daysKept(prunable, before, period), now: daysKept(prunable, after, period)},
     {old: daysKept(prunable, before.toReversed(), period), now: daysKept(prunable, after.toReversed(), period)},
   ]
-  return prunable.filter((backup) => orders.some(({now, old}) => now(backup) < old(backup)))
+  const outlivedWith = (pruners: readonly Pruner[]): Set<T> => {
+    const runsPerDay = pruners.reduce((sum, pruner) => sum + (pruner.protected === true ? 0 : pruner.runsPerDay), 0)
+    return new Set(pruners.flatMap(({keep}) => outlivedBackups(prunable, {keep, runsPerDay}, day)))
+  }
+
+  const outlived = outlivedWith(after).difference(outlivedWith(before))
+  const isOutlived = (backup: T): boolean => outlived.has(backup) && orders.some(({old}) => old(backup) > 0)
+  return prunable.filter((backup) => isOutlived(backup) || orders.some(({now, old}) => now(backup) < old(backup)))
 }
 
 interface Period {

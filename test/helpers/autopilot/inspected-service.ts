@@ -31,6 +31,8 @@ interface Options {
   readonly volatile?: readonly string[]
   readonly pre?: string
   readonly isGuest?: boolean
+  /** The time between two backups. Default: 24. */
+  readonly intervalHours?: number
 }
 
 /** A service with files in memory, whose backups are inspected, held and pruned as the backup job does it. */
@@ -58,10 +60,15 @@ export class InspectedService {
     this.components = this.configuredPaths.map((name) => ({name, identity: 'first disk'}))
   }
 
+  /** In ms since 1970. */
+  get nextBackupAt(): number {
+    return START + (this.#nights * (this.options.intervalHours ?? 24) * DAY_MS) / 24
+  }
+
   /** Writes new contents, an hour before the next backup. No two writes get the same modification time. */
   write(path: string, sizeBytes = 4000, ageDays = 0): void {
     this.writes++
-    const modifiedAt = (START + (this.#nights - ageDays) * DAY_MS + this.writes) / 1000 - 3600
+    const modifiedAt = (this.nextBackupAt - ageDays * DAY_MS + this.writes) / 1000 - 3600
     this.files.set(path, {path, type: 'file', sizeBytes, modifiedAt, sha256: `contents ${this.writes}`})
   }
 
@@ -90,7 +97,7 @@ export class InspectedService {
 
   /** Acknowledges the selected findings, as far as `autopilot ack` would. */
   acknowledge(isSelected: (finding: StoredFinding) => boolean = () => true): void {
-    const acknowledgedAt = START + this.#nights * DAY_MS
+    const acknowledgedAt = this.nextBackupAt
     this.findings = this.findings.map((finding) =>
       canAcknowledge(finding) && isSelected(finding) ? {...finding, acknowledgedAt} : finding,
     )
@@ -122,7 +129,7 @@ export class InspectedService {
     refilled = [] as string[],
   } = {}): void {
     const {hasChecksums = true, retention = {last: 1}, pre, isGuest = false} = this.options
-    const label = {run: `run${this.#nights}`, time: START + this.#nights * DAY_MS}
+    const label = {run: `run${this.#nights}`, time: this.nextBackupAt}
     this.#nights++
     this.acknowledge((finding) => noticeExpiry(finding)! < label.time)
 
@@ -133,6 +140,9 @@ export class InspectedService {
     const modifiedOf = (entries: FileEntry[]) => new Set(entries.filter(isModified).map(({path}) => path))
     const wanted = canReadLists ? backupsToCompare(this.history, this.findings) : []
     const held = this.backups.filter(({receipt}) => wanted.some(({run}) => run === receipt.run))
+    const references = this.backups.filter(({receipt}) =>
+      this.history?.references?.some(({run}) => run === receipt.run),
+    )
     const compared = previous === undefined ? held : [...held, previous]
     const {components, findings, history} = inspect({
       service: {
@@ -159,7 +169,9 @@ export class InspectedService {
       }),
       ...(this.history && {history: this.history}),
       earlier: this.backups.map(({receipt}) => receipt).toReversed(),
-      earlierFiles: new Map(held.map((backup) => [backup.receipt.run, listed(backup.files)])),
+      earlierFiles: new Map(
+        [...held, ...(canReadLists ? references : [])].map((backup) => [backup.receipt.run, listed(backup.files)]),
+      ),
       findings: this.findings,
       refilled,
       restores: restored === '' ? [] : [{run: restored, path, kept}],
@@ -177,7 +189,11 @@ export class InspectedService {
       receipt,
       observations: [{kind: 'read', at: receipt.time, sizeBytes: receipt.sizeBytes} as const],
     }))
-    const holds = [...history.baselines, ...this.open.flatMap((finding) => finding.holds ?? [])]
+    const holds = [
+      ...history.baselines,
+      ...(history.references ?? []),
+      ...this.open.flatMap((finding) => finding.holds ?? []),
+    ]
     const expired = expiredReplicas(replicas, {retention, holds, timeZone: 'UTC', until: label.time})
     this.backups = this.backups.filter(({receipt}) => !expired.some((replica) => replica.receipt === receipt))
   }

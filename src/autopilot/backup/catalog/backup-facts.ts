@@ -122,7 +122,9 @@ function copyStatus(view: TestView, {destination, name}: BackupTarget, status: T
     damaged: `${place} has a damaged copy`,
     missing: `${place} has no copy`,
     stale: `${place} has only an old copy of the backup`,
-    unverified: `the state and age of the backup copies in ${place} are unknown`,
+    unverified: status.usesUnreadData
+      ? `the copy in ${place} is unverified`
+      : `the state and age of the backup copies in ${place} are unknown`,
   }
   const problem = state === 'ok' ? undefined : [summaries[state], reason].filter(Boolean).join(': ')
   const isOffline = state === 'ok' && status.evidence.some(({kind}) => kind === 'scan-failed')
@@ -154,7 +156,7 @@ function concernsService(
 ): boolean {
   const {name} = settings
   // Proxmox guests are not stored in the backup folder.
-  if (code === 'low-space' && destination === undefined) return !isInCluster(settings)
+  if ((code === 'low-space' || code === 'slow-read-back') && destination === undefined) return !isInCluster(settings)
   // A permission problem lists the affected services in `subject`, one per line. An empty list means that all services
   // are affected.
   if (code === 'not-restorable' || (code === 'access-missing' && subject !== '')) {

@@ -44,7 +44,7 @@ export function reconcile(
       finding.service === service && finding.destination === destination && (codes?.includes(finding.code) ?? true),
   )
   const current = drafts.map((draft): StoredFinding => {
-    const known = inScope.find((finding) => isSameFinding(finding, draft) && !exceedsAcknowledged(draft, finding))
+    const known = inScope.find((finding) => isSameFinding(finding, draft) && !hasGrown(draft, finding))
     if (known !== undefined) return {...known, ...draft}
 
     const seed = JSON.stringify([service, destination, draft.code, draft.subject, canAcknowledge(draft), now])
@@ -63,8 +63,12 @@ function isSameFinding(a: FindingDraft, b: FindingDraft): boolean {
   return a.code === b.code && a.subject === b.subject && canAcknowledge(a) === canAcknowledge(b)
 }
 
-/** While backups fail, every loss in a folder has the same subject. An acknowledgement must not hide a larger one. */
-function exceedsAcknowledged(draft: FindingDraft, {acknowledgedAt, loss}: StoredFinding): boolean {
+/**
+ * A loss keeps its subject while it is compared with the same backup. It is news again if it has become critical, or
+ * exceeds what was acknowledged.
+ */
+function hasGrown(draft: FindingDraft, {acknowledgedAt, isCritical, loss}: StoredFinding): boolean {
+  if (draft.isCritical && !isCritical) return true
   return acknowledgedAt !== undefined && loss !== undefined && (draft.loss?.files ?? 0) > loss.files
 }
 

@@ -1,17 +1,9 @@
-import {keepsAll, KEEP_RULES, type KeepRule, type Retention} from '../../../domain/backup/retention.js'
+import {RULE_DAYS} from '../../../domain/backup/retention-change.js'
+import {keepsAll, KEEP_RULES, type Retention} from '../../../domain/backup/retention.js'
 import {compact} from '../../../domain/compact.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
 import type {Receipt} from '../../core/state/catalog-records.js'
 
-/** The days between two backups that a retention rule keeps. */
-const RULE_DAYS: Readonly<Record<KeepRule, number>> = {
-  last: 0,
-  hourly: 1 / 24,
-  daily: 1,
-  weekly: 7,
-  monthly: 31,
-  yearly: 366,
-}
 /** The period to forecast if there are no retention rules and all backups are kept. */
 const YEAR_MS = 365 * DAY_MS
 

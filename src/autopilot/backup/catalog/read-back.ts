@@ -5,7 +5,7 @@ import type {ReadBack} from '../../core/settings/settings.js'
 
 const MONTH_DAYS = 30
 /** By default, all stored data is read again within this number of days. */
-const DEFAULT_CYCLE_DAYS = 28
+export const DEFAULT_CYCLE_DAYS = 28
 /**
  * Some backup data is verified every day, and verification catches up after missed days. This limits the backlog, for
  * example after a disk was offline for a year.

@@ -1,7 +1,7 @@
 import {decideRetention, keepsAll, type Retention} from '../../../domain/backup/retention.js'
 import {clockOf} from '../../../domain/time/zone.js'
 import type {Hold, Replica} from '../../core/state/catalog-records.js'
-import {assess, isUsable, problemOf} from './verdict.js'
+import {assess, isStored, isUsable, problemOf} from './verdict.js'
 
 interface RetentionRules {
   readonly retention: Retention
@@ -43,8 +43,14 @@ export function expiredReplicas(replicas: readonly Replica[], rules: RetentionRu
   }
 
   const intact = counted.map(({replica}) => replica).filter((replica) => isIntact(replica))
+  const stored = counted.map(({replica}) => replica).filter((replica) => isStored(replica))
   const complete = counted.map(({replica}) => replica).filter((replica) => isComplete(replica))
-  const kept = new Set([newest(intact), newest(complete), ...holds.flatMap((hold) => heldReplicas(replicas, hold))])
+  const kept = new Set([
+    newest(intact),
+    newest(stored),
+    newest(complete),
+    ...holds.flatMap((hold) => heldReplicas(replicas, hold)),
+  ])
   const removed = new Set(
     decideRetention(counted, retention, timeZone)
       .filter(({item, mark}) => mark === 'remove' && !kept.has(item.replica))

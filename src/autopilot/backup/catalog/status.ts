@@ -259,6 +259,8 @@ function isDatedAhead({backup, isOwn, stored}: BackupFacts): boolean {
 
 function whyUnchecked(facts: BackupFacts): string | undefined {
   const {audited, backup, isOwn, stored} = facts
+  if (isOwn && backup === 'unverified' && stored.usesUnreadData) return stored.reason
+
   const isUnscanned = isOwn && backup === 'unverified' && !isDatedAhead(facts)
   const reason = isUnscanned ? (stored.reason ?? 'they were not scanned yet') : audited.doubt
   return reason && `cannot check its backups: ${reason}`

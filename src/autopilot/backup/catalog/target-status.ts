@@ -20,6 +20,8 @@ export interface TargetStatus {
   /** True if the newest usable backup is too old, or if the first backup is overdue. */
   readonly isOverdue: boolean
   readonly reason?: string | undefined
+  /** Set if `reason` is only that the repository has earlier data that has not been read yet. */
+  readonly usesUnreadData?: true | undefined
   readonly evidence: readonly Observation[]
 }
 
@@ -65,7 +67,9 @@ export function targetStatus({catalog, settings}: CatalogView, target: BackupTar
     return {...facts, state: 'unverified', reason: 'the newest backup has a date in the future; check the clocks'}
   }
 
-  return {...facts, state: isOverdue && isUsable(latest) ? 'stale' : latest.condition, reason: latest.reason}
+  const {condition, reason, usesUnreadData} = latest
+  if (isOverdue && isUsable(latest)) return {...facts, state: 'stale', reason: usesUnreadData ? undefined : reason}
+  return {...facts, state: condition, reason, ...(usesUnreadData && {usesUnreadData})}
 }
 
 /** Undefined if the time, in ms since 1970, is absent or in the future. */

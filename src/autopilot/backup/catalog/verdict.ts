@@ -10,6 +10,8 @@ interface Assessment {
   readonly isUncertain?: true
   /** Set if the backup was modified or temporarily missing since it was last read. */
   readonly hasChanged?: true
+  /** Set if the backup is unverified only because its repository has earlier data that has not been read yet. */
+  readonly usesUnreadData?: true
   /** True if the backup must be read to find out whether it is intact. */
   readonly needsRead: boolean
   /** When the backup was last read, in ms since 1970; 0 for never. */
@@ -42,8 +44,10 @@ export function verdict(replica: Replica, now: number, offlineMs = 0): Verdict {
   const age = now - (seen?.at ?? Number.NEGATIVE_INFINITY)
   const isCurrent = failed === undefined ? age < MAX_SCAN_AGE_MS : failed.isOffline && age < offlineMs
   if (isCurrent || !isUsable(assessment)) return {...assessment, evidence}
+
+  const {usesUnreadData: _, ...unseen} = assessment
   return {
-    ...assessment,
+    ...unseen,
     evidence,
     condition: 'unverified',
     reason: failed?.message ?? 'the autopilot has not recently checked that the backup still exists',
@@ -56,6 +60,15 @@ export function verdict(replica: Replica, now: number, offlineMs = 0): Verdict {
  */
 export function isUsable({condition}: Pick<Assessment, 'condition'>): boolean {
   return condition === 'ok' || condition === 'unverified'
+}
+
+/**
+ * True if a backup was stored and read back, and is unchanged. Storing it again would gain nothing, even if it is not
+ * `ok` yet because of the earlier data in its repository.
+ */
+export function isStored(replica: Replica): boolean {
+  const {condition, usesUnreadData} = assess(replica)
+  return condition === 'ok' || usesUnreadData === true
 }
 
 /**
@@ -122,7 +135,10 @@ function assessAnew({observations, receipt}: Replica): Assessment {
 
   const {readAt} = data
   if (missing) return {condition: 'missing', reason: `${receipt.id} is gone`, needsRead: false, readAt, cause: missing}
-  return data
+
+  const unread = observations.findLast((observation) => observation.kind === 'scanned')?.unread
+  if (unread === undefined || data.condition !== 'ok') return data
+  return {...data, condition: 'unverified', reason: unread, usesUnreadData: true}
 }
 
 /**
@@ -130,9 +146,8 @@ function assessAnew({observations, receipt}: Replica): Assessment {
  * contents are found in one, all backups made up to then are ruled out.
  */
 export function intactParent(newestFirst: readonly Replica[]): Receipt | undefined {
-  const assessed = newestFirst.map((replica) => ({receipt: replica.receipt, assessment: assess(replica)}))
-  const since = Math.max(0, ...assessed.map(({assessment}) => wrongContentsFoundAt(assessment) ?? 0))
-  return assessed.find(({assessment, receipt}) => assessment.condition === 'ok' && receipt.time >= since)?.receipt
+  const since = Math.max(0, ...newestFirst.map((replica) => wrongContentsFoundAt(assess(replica)) ?? 0))
+  return newestFirst.find((replica) => isStored(replica) && replica.receipt.time >= since)?.receipt
 }
 
 function wrongContentsFoundAt({cause}: Assessment): number | undefined {

@@ -39,6 +39,8 @@ export interface InspectionContext {
   readonly refilled: readonly string[]
   /** All earlier backups, newest first. */
   readonly earlier: readonly Receipt[]
+  /** The backups of about the last day to compare with besides `previous`, newest first. */
+  readonly references: readonly Receipt[]
   /** The service's problems, and its notices that are not acknowledged. */
   readonly open: readonly StoredFinding[]
   /** Compares the new backup with an earlier one. Returns undefined if either has no file list. */

@@ -4,6 +4,7 @@ import {formatSize} from '../../../domain/text/size.js'
 import type {Component} from '../../core/settings/component.js'
 import type {FindingDraft, StoredHistory} from '../../core/state/catalog-records.js'
 import type {InspectionContext} from './context.js'
+import {SAME_DAY_MS, type ContentInspection} from './day-references.js'
 import {MAX_BASELINE_AGE_MS, MAX_PAUSE_MS} from './small-losses.js'
 import {holdOf, heldRestoreCommand, subjectSince} from './wording.js'
 
@@ -58,17 +59,24 @@ function identifiersOf(components: readonly Component[]): string[] {
  * compared with an older reference backup, to detect gradual loss.
  */
 export function inspectSize(
-  {earlier, now, previous, service}: InspectionContext,
+  {earlier, now, open, previous, references, service}: InspectionContext,
   history: GuestHistory,
   sizeBytes: number,
-): {findings: FindingDraft[]; history: GuestHistory} {
+): ContentInspection<GuestHistory> {
+  const nothing = {findings: [], history: {baselines: []}, reported: [], startsAfresh: false}
   const baselines = compact(history.baselines.map(({run}) => earlier.find((receipt) => receipt.run === run)))
-  const [largest] = [...baselines, ...(previous === undefined ? [] : [previous])]
+  const [largest] = compact([...baselines, previous, ...references])
     .filter((receipt) => sizeBytes < receipt.sizeBytes * NORMAL_SHARE)
     .sort((a, b) => b.sizeBytes - a.sizeBytes)
-  if (largest === undefined) return {findings: [], history: {baselines: []}}
+  if (largest === undefined) return nothing
 
   if (sizeBytes * 2 < largest.sizeBytes) {
+    // The notice of today holds a larger backup, and this is the same loss.
+    const isReported = open.some(({code, holds = [], openedAt}) => {
+      const held = earlier.find(({run}) => run === holds[0]?.run)
+      const isToday = code === 'size-dropped' && Math.abs(now - openedAt) < SAME_DAY_MS
+      return isToday && (held?.sizeBytes ?? 0) > largest.sizeBytes
+    })
     const draft: FindingDraft = {
       code: 'size-dropped',
       subject: subjectSince(service, largest),
@@ -77,12 +85,12 @@ export function inspectSize(
       advice: prose`If data is missing, run: ${heldRestoreCommand({earlier, service}, largest, false)}`,
       holds: [holdOf(largest)],
     }
-    return {findings: [draft], history: {baselines: []}}
+    return {...nothing, findings: isReported ? [] : [draft], startsAfresh: true}
   }
 
   // A slightly smaller backup may be the start of a slow loss, so hold the larger one while the size reaches new lows.
   const lowest =
     history.lowest !== undefined && history.lowest.sizeBytes <= sizeBytes ? history.lowest : {sizeBytes, at: now}
   const isOver = now - lowest.at > MAX_PAUSE_MS || now - largest.time > MAX_BASELINE_AGE_MS
-  return {findings: [], history: isOver ? {baselines: []} : {baselines: [holdOf(largest)], lowest}}
+  return isOver ? nothing : {...nothing, history: {baselines: [holdOf(largest)], lowest}}
 }

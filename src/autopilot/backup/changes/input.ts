@@ -5,10 +5,11 @@ import type {FileEntry, StoredFinding, Hold, Receipt} from '../../core/state/cat
 import type {Restore} from './context.js'
 import type {FileHistory} from './files.js'
 import type {GuestHistory} from './guests.js'
+import type {RowHistory} from './rows.js'
 import type {SeenWarnings} from './warnings.js'
 
 /** What a service's earlier backups leave for the comparison of the next one. Stored as JSON in the state database. */
-export interface History extends FileHistory, GuestHistory {
+export interface History extends FileHistory, GuestHistory, RowHistory {
   readonly seenWarnings?: SeenWarnings
   /** The service's `backup_paths` setting at the time of the previous backup. */
   readonly configuredPaths?: readonly string[]

@@ -1,10 +1,13 @@
+import {compact} from '../../../domain/compact.js'
 import {prose} from '../../../domain/text/advice.js'
 import {counted} from '../../../domain/text/lines.js'
+import {DAY_MS} from '../../../domain/time/duration.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {Component} from '../../core/settings/component.js'
 import type {DatabaseSummary, RowTotals} from '../../core/settings/database.js'
 import type {StoredFinding, FindingDraft, Receipt} from '../../core/state/catalog-records.js'
 import type {InspectionContext} from './context.js'
+import {SAME_DAY_MS, type DayHistory, type ReportedLoss} from './day-references.js'
 import {COMPLETE_SHARE, isComplete} from './moves.js'
 import {isWithinAny} from './paths.js'
 import {holdOf, pathOfSubject, quotedPath, heldRestoreCommand, subjectSince} from './wording.js'
@@ -24,6 +27,20 @@ const LOST_SHARE = 0.75
  */
 const MIN_FILLED_TABLES = 6
 const MAX_LISTED = 3
+/** Limits the size of a service's history in the state database. */
+const MIN_SAMPLE_MS = 30 * 60_000
+
+/** The row counts of one backup, which may have been pruned. */
+interface RowCounts {
+  /** In ms since 1970. */
+  readonly time: number
+  readonly components: readonly Component[]
+}
+
+export interface RowHistory extends DayHistory {
+  /** Those of the last day, oldest first. */
+  readonly rowCounts?: readonly RowCounts[]
+}
 
 /**
  * Returns the database directories that are checked for data loss by counting the rows in their dumps. Comparing their
@@ -37,35 +54,92 @@ export function pathsCheckedByRows(components: readonly Component[], earlier: re
 }
 
 /**
- * Reports databases that were dropped or emptied, or have lost most of their rows. File sizes do not reveal such a loss.
- * @param reported the paths of the volumes that were replaced as a whole. Their databases need no separate notice.
+ * Reports databases that were dropped or emptied, or have lost most of their rows since the previous backup or within a
+ * day. File sizes do not reveal such a loss.
+ * @param replaced the paths of the volumes that were replaced as a whole. Their databases need no separate notice.
  * @returns the new notices, and the open ones whose database was not restored
  */
-export function inspectRows(context: InspectionContext, reported: readonly string[]): FindingDraft[] {
-  const {components, earlier, isSkipped, previous} = context
+export function inspectRows(
+  context: InspectionContext,
+  history: RowHistory,
+  replaced: readonly string[],
+): {findings: FindingDraft[]; reported: ReportedLoss[]; rowCounts: RowCounts[]} {
+  const {components, isSkipped, now} = context
   const open = context.open.filter((finding) => finding.code === 'rows-lost' && !wasRestored(finding, context))
-  const opened = components.flatMap((component): FindingDraft[] => {
+  const rowCounts = countsOfDay(history.rowCounts ?? [], context)
+  const opened: FindingDraft[] = []
+  const reported: ReportedLoss[] = []
+  for (const component of components) {
     const {database, name} = component
-    if (isSkipped(name) || isStoredIn(component, reported)) return []
+    if (isSkipped(name) || isStoredIn(component, replaced)) continue
 
-    // The previous backup has no row counts if its dump failed.
-    const candidates = [...(previous === undefined ? [] : [previous]), ...earlier]
-    const reference = candidates.find((receipt) => countsOf(name, receipt.components) !== undefined)
-    const loss = reference && lossOf(name, reference.components, components)
-    if (reference === undefined || loss === undefined) return []
-    return [
-      {
-        code: 'rows-lost',
-        subject: subjectSince(name, reference),
-        severity: 'notice',
-        message: `${quotedPath(name)} ${loss}`,
-        advice: prose`Restore the database in place, or load the lost rows and acknowledge this notice. To get the rows, run: ${heldRestoreCommand(context, reference)}`,
-        holds: [holdOf(reference)],
-        ...(database?.engine === 'sqlite' && {ignore: {setting: 'volatile', subject: name}}),
-      },
-    ]
-  })
-  return [...open.filter(({subject}) => !opened.some((draft) => draft.subject === subject)), ...opened]
+    const reference = backupBeforeLoss(name, rowCounts[0], history.reported ?? [], context)
+    if (reference === undefined) continue
+
+    const keys = lostKeys(name, reference.components, components)
+    reported.push(...keys.map((path) => ({path, at: now})))
+    const isToday = (time: number) => Math.abs(now - time) < SAME_DAY_MS
+    const hasNotice = open.some(({openedAt, subject}) => pathOfSubject(subject) === name && isToday(openedAt))
+    if (hasNotice && keys.every((key) => history.reported?.some(({at, path}) => path === key && isToday(at)))) continue
+
+    opened.push({
+      code: 'rows-lost',
+      subject: subjectSince(name, reference),
+      severity: 'notice',
+      message: `${quotedPath(name)} ${lossOf(name, reference.components, components)}`,
+      advice: prose`Restore the database in place, or load the lost rows and acknowledge this notice. To get the rows, run: ${heldRestoreCommand(context, reference)}`,
+      holds: [holdOf(reference)],
+      ...(database?.engine === 'sqlite' && {ignore: {setting: 'volatile', subject: name}}),
+    })
+  }
+
+  const lasting = open.filter(({subject}) => !opened.some((draft) => draft.subject === subject))
+  const isCounted = rowCounts.length > 0 && now - rowCounts.at(-1)!.time < MIN_SAMPLE_MS
+  const counts = components
+    .filter(({database}) => database?.rows !== undefined)
+    .map(({database, name}) => ({name, database: database!}))
+  if (!isCounted && counts.length > 0) rowCounts.push({time: now, components: counts})
+  return {findings: [...lasting, ...opened], reported, rowCounts}
+}
+
+/** Returns the recorded counts from those of a day ago on, oldest first. */
+function countsOfDay(recorded: readonly RowCounts[], {now}: InspectionContext): RowCounts[] {
+  const past = recorded.filter(({time}) => time <= now)
+  return past.slice(
+    Math.max(
+      0,
+      past.findLastIndex(({time}) => now - time > DAY_MS - MIN_SAMPLE_MS),
+    ),
+  )
+}
+
+/**
+ * Returns the backup to hold if a database has lost rows: the newest that has nearly as many as any other.
+ * @param dayBefore a gradual loss must show against these counts too. A queue that drains every evening does not.
+ */
+function backupBeforeLoss(
+  name: string,
+  dayBefore: RowCounts | undefined,
+  reported: readonly ReportedLoss[],
+  {components, earlier, previous, references}: InspectionContext,
+): Receipt | undefined {
+  const keysSince = (before: Receipt['components']) => lostKeys(name, before, components)
+  // The previous backup has no row counts if its dump failed.
+  const last = compact([previous, ...earlier]).find((receipt) => countsOf(name, receipt.components) !== undefined)
+  const isSudden = last !== undefined && keysSince(last.components).length > 0
+  const keys = [...keysSince(last?.components), ...keysSince(dayBefore?.components)]
+  const isNews = ({components: before, time}: Receipt): boolean =>
+    keysSince(before).some((key) => keys.includes(key) && !reported.some(({at, path}) => path === key && at > time))
+
+  const backups = [...(isSudden ? [last] : []), ...references.filter((reference) => isNews(reference))]
+  const rowsIn = (backup: Receipt): number => countsOf(name, backup.components)!.rows
+  const most = Math.max(...backups.map(rowsIn))
+  return backups.find((backup) => rowsIn(backup) >= most * COMPLETE_SHARE)
+}
+
+/** Returns a key for each database of a component that has lost much between two backups. */
+function lostKeys(name: string, earlier: Receipt['components'], later: Receipt['components']): string[] {
+  return lossesOf(name, earlier, later).map(({database = ''}) => JSON.stringify([name, database]))
 }
 
 /**
@@ -114,27 +188,39 @@ export function isStoredIn({name, paths = [name]}: Component, folders: readonly 
 
 /** Describes what a database, or the databases of a server, lost between two backups. Undefined if it is not much. */
 function lossOf(name: string, earlier: Receipt['components'], later: Receipt['components']): string | undefined {
+  const losses = lossesOf(name, earlier, later)
+  if (losses[0]?.database === undefined) return losses[0]?.text
+
+  const listed = losses.slice(0, MAX_LISTED).map(({database, text}) => `database ${quotedPath(database!)} ${text}`)
+  const more = losses.length > MAX_LISTED ? `; and ${losses.length - MAX_LISTED} more` : ''
+  return `lost data (${listed.join('; ')}${more})`
+}
+
+/** `database` is set for the databases of a server. */
+function lossesOf(
+  name: string,
+  earlier: Receipt['components'],
+  later: Receipt['components'],
+): {database?: string; text: string}[] {
   const [before, now] = [countsOf(name, earlier), countsOf(name, later)]
-  if (before === undefined || now === undefined) return undefined
+  if (before === undefined || now === undefined) return []
   if (before.databases === undefined || now.databases === undefined) {
     const loss = rowLoss(before, now)
-    return loss && `has ${loss}`
+    return loss === undefined ? [] : [{text: `has ${loss}`}]
   }
 
-  const losses: string[] = []
+  const losses = []
   for (const was of before.databases) {
     const is = now.databases.find((database) => database.name === was.name)
-    const label = `database ${quotedPath(was.name)}`
     if (is !== undefined) {
       const loss = rowLoss(was, is)
-      if (loss !== undefined) losses.push(`${label} has ${loss}`)
+      if (loss !== undefined) losses.push({database: was.name, text: `has ${loss}`})
     } else if (was.rows !== 0) {
-      losses.push(`${label} is gone, with its ${counted(was.rows, 'row')}`)
+      losses.push({database: was.name, text: `is gone, with its ${counted(was.rows, 'row')}`})
     }
   }
 
-  const more = losses.length > MAX_LISTED ? `; and ${losses.length - MAX_LISTED} more` : ''
-  return losses.length === 0 ? undefined : `lost data (${losses.slice(0, MAX_LISTED).join('; ')}${more})`
+  return losses
 }
 
 function rowLoss(before: RowTotals, now: RowTotals): string | undefined {

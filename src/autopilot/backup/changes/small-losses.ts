@@ -23,16 +23,16 @@ export interface SmallLoss {
   readonly at: number
 }
 
-/** Keeps the list short, by counting the losses of the deepest directories for their parents. */
+/** Keeps the list short, by adding up the losses of each day, and counting those of the deepest directories for their parents. */
 export function compacted(losses: readonly SmallLoss[]): readonly SmallLoss[] {
   let records = losses
   for (let depth = MAX_DEPTH; records.length > MAX_RECORDS && depth > 0; depth--) {
     const sums = new Map<string, SmallLoss>()
     for (const loss of records) {
       const directory = loss.directory.split('/', depth + 1).join('/')
-      const key = `${loss.before} ${directory}`
-      const {count = 0, replaced = 0} = sums.get(key) ?? {}
-      sums.set(key, {...loss, directory, count: count + loss.count, replaced: replaced + (loss.replaced ?? 0)})
+      const key = `${Math.floor(loss.at / DAY_MS)} ${directory}`
+      const {before = loss.before, count = 0, replaced = 0} = sums.get(key) ?? {}
+      sums.set(key, {...loss, directory, before, count: count + loss.count, replaced: replaced + (loss.replaced ?? 0)})
     }
 
     records = [...sums.values()]

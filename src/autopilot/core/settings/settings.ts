@@ -233,6 +233,8 @@ export interface BackupSettings {
   /** Address of the restic repository. Default: a folder in `root`, with a generated password stored next to it. */
   readonly repository?: string
   readonly repositoryPassword?: ReadSecret
+  /** Where that password is read, for messages: a file's path, or the key in the config file. */
+  readonly repositoryPasswordSource?: string
   readonly retention: Retention
   /**
    * Maximum age of the newest backup before it counts as overdue, in ms. Default: two intervals of the backup schedule.

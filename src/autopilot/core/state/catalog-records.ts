@@ -134,8 +134,8 @@ export type Observation = {readonly at: number} & (
   | {readonly kind: 'missing'}
   /** The backup has passed a restore test, which refutes earlier damage with `isStoredWrong`. */
   | {readonly kind: 'restored'}
-  /** The latest successful listing of the destination's backups. */
-  | {readonly kind: 'scanned'}
+  /** The latest successful listing of the destination's backups. `unread` is `UnreadData.reason`. */
+  | {readonly kind: 'scanned'; readonly unread?: string | undefined}
   /**
    * The latest attempt to list the destination failed. `isOffline` means that the only cause was a disconnected disk or
    * an unreachable server.
@@ -184,6 +184,8 @@ export const FINDING_CODES = [
   'source-warning',
   // Left by a recovery that used an older backup.
   'backup-bypassed',
+  // Left by a notice that has ended by itself.
+  'hold-expired',
   // Problems found by loading a database dump.
   'dump-not-loadable',
   // Left by a restore test that had no space for all files.
@@ -198,6 +200,7 @@ export const FINDING_CODES = [
   'prune-failed',
   'replica-damaged',
   'shared-disk',
+  'slow-read-back',
   'storage-setting',
   // Problems with the settings of a service.
   'exclude-pattern',
@@ -335,10 +338,20 @@ export interface Backup extends Receipt {
   readonly heldBy?: readonly string[]
 }
 
+/** A backup of about the last day that is held for comparison. See `nextReferences`. */
+export interface DayReference extends Hold {
+  /** The time of the last backup that it stands for, in ms since 1970. */
+  readonly until: number
+  /** The share of the service that changed between this backup and the next reference, or the newest backup. */
+  readonly drift: number
+}
+
 /** The fields of a service's comparison history that the catalog reads. */
 export interface StoredHistory {
   /** See `Summary.baselines`. */
   readonly baselines: readonly Hold[]
+  /** Oldest first. */
+  readonly references?: readonly DayReference[]
   /**
    * A period that is missing from the backup history, for example because the state database was lost. It shrinks as
    * backups from that period are found.

@@ -1,5 +1,6 @@
 import {createHash} from 'node:crypto'
 import {compact} from '../../../domain/compact.js'
+import {defined} from '../../../domain/defined.js'
 import {memoize, memoizeWeakly} from '../../../domain/memoize.js'
 import {isInFuture} from '../../../domain/time/clock.js'
 import type {Listing, OwningJob} from '../drivers/destination.js'
@@ -36,6 +37,8 @@ interface Scan extends Partial<
    * lost.
    */
   readonly isUnsigned?: true
+  /** See `UnreadData.reason`. */
+  readonly unread?: string
   /**
    * Why the backups could not be listed. `isShared` means that the destination is the same storage as another
    * configured destination, so it has no backups of its own.
@@ -140,6 +143,7 @@ export class Catalog {
             job: result.job,
             isUnscheduled: result.isUnscheduled,
             isPrunedByServer: result.isPrunedByServer,
+            unread: result.unread?.reason,
           }
         : {...before, ...owner, at, firstAt, device: undefined, failure: result}
     const unclaimed = 'replicas' in result ? result.replicas.filter(({origin}) => origin === undefined) : []
@@ -306,8 +310,13 @@ export class Catalog {
    * since been lost.
    */
   holds(service: string): Hold[] {
-    const baselines = this.history(service)?.baselines ?? []
-    return [...this.openFindings(service).flatMap(({holds = []}) => holds), ...baselines]
+    return [...this.openFindings(service).flatMap(({holds = []}) => holds), ...this.comparisonHolds(service)]
+  }
+
+  /** Returns the backups of a service that are held only so that later ones can be compared with them. */
+  comparisonHolds(service: string): Hold[] {
+    const {baselines, references} = this.history(service) ?? {}
+    return [...(baselines ?? []), ...(references ?? [])]
   }
 
   private scanRow(target: BackupTarget): ScanRow | undefined {
@@ -348,7 +357,10 @@ const withScan = memoizeWeakly((stored: readonly Replica[]) =>
 
 function observationsOf(scan: Scan | undefined): Observation[] {
   const observations: Observation[] = []
-  if (scan?.seenAt !== undefined) observations.push({kind: 'scanned', at: scan.seenAt})
+  if (scan?.seenAt !== undefined) {
+    observations.push({kind: 'scanned', at: scan.seenAt, ...defined({unread: scan.unread})})
+  }
+
   if (scan?.failure !== undefined) observations.push({kind: 'scan-failed', at: scan.at, ...scan.failure})
   return observations
 }

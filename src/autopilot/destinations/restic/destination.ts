@@ -85,6 +85,8 @@ function resticDestination(target: BackupTarget, autopilot: Autopilot, address: 
       const all = yield* opened.repository.snapshots(batch)
       const snapshots = all.filter((snapshot) => isSnapshotOf(snapshot, service))
       const key = signingKeyOf(autopilot)
+      yield* opened.integrity.recordInherited(all, key)
+      const unread = await opened.integrity.unreadData(target.service.name, known.length > 0)
       const damageOf = opened.integrity.damageOf()
       const replicas = withoutDuplicates(snapshots, known).map((snapshot): Listed => {
         const recorded = known.find(({id}) => id === snapshot.id)
@@ -97,7 +99,7 @@ function resticDestination(target: BackupTarget, autopilot: Autopilot, address: 
         }
       })
       const external = withExternal ? all.filter(isExternal).map(externalSnapshot) : undefined
-      return ok({...where, replicas, ...defined({external})})
+      return ok({...where, replicas, ...defined({external, unread})})
     })
   }
 

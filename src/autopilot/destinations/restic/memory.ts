@@ -1,6 +1,6 @@
 import {createHash} from 'node:crypto'
 import {StoredValue, type ValueStore} from '../../core/state/stored-value.js'
-import type {Rotation} from './read-back/slices.js'
+import {isSelected, type DataPortion, type Rotation} from './read-back/slices.js'
 
 // Each is stored by repository, and described at its accessor in `CheckHistory`.
 const DAMAGE = new StoredValue<'no' | 'yes'>('restic-damage')
@@ -9,6 +9,7 @@ const DAMAGE_COUNT = new StoredValue<number>('restic-damage-count')
 const DAMAGED_PACKS = new StoredValue<readonly DamagedPack[]>('restic-damaged-packs')
 const DAMAGED_SNAPSHOTS = new StoredValue<readonly string[]>('restic-damaged-snapshots')
 const PACKS = new StoredValue<readonly string[]>('restic-packs')
+const INHERITED = new StoredValue<Inherited>('restic-inherited')
 const ROTATION = new StoredValue<Rotation>('restic-rotation')
 const CHECK_DAY = new StoredValue<number>('restic-check-day')
 const LAST_SCAN = new StoredValue<LocalScan>('restic-last-scan')
@@ -26,6 +27,17 @@ const PACK_DIGITS = 12
 export interface DamagedPack {
   readonly id: string
   readonly isForged?: true | undefined
+}
+
+/** The packs that a repository had before the autopilot first used it. */
+interface Inherited {
+  readonly packCount: number
+  /** How many have not been read, by the first byte of their ID. restic selects the packs to read by that byte. */
+  readonly unread: readonly number[]
+  /** The size of the whole repository. */
+  readonly sizeBytes?: number
+  /** In days since 1970. */
+  readonly measuredDay?: number | undefined
 }
 
 interface LocalScan {
@@ -120,7 +132,7 @@ export class CheckHistory {
 
   /**
    * Returns the restic pack files that have not been verified since their upload. Packs that already existed when the
-   * autopilot first saw the repository are skipped, because the daily checks verify those gradually.
+   * autopilot first saw the repository are skipped: see `inherited`.
    */
   unreadPacks(ids: readonly string[]): string[] {
     const read = PACKS.get(this.state, this.key)
@@ -132,10 +144,42 @@ export class CheckHistory {
     PACKS.set(this.state, this.key, ids.map((id) => id.slice(0, PACK_DIGITS)).sort())
   }
 
+  /** Undefined until `inherit` is called. */
+  get inherited(): Inherited | undefined {
+    return INHERITED.get(this.state, this.key)
+  }
+
+  get hasUnreadData(): boolean {
+    return this.inherited?.unread.some((count) => count > 0) === true
+  }
+
+  inherit(packs: readonly string[]): void {
+    const byByte = Map.groupBy(packs, (id) => Number.parseInt(id.slice(0, 2), 16))
+    const unread = packs.length === 0 ? [] : Array.from({length: 256}, (_, byte) => byByte.get(byte)?.length ?? 0)
+    INHERITED.set(this.state, this.key, {packCount: packs.length, unread})
+  }
+
+  setInheritedSize(sizeBytes: number, measuredDay: number | undefined): void {
+    const {inherited} = this
+    if (inherited !== undefined) INHERITED.set(this.state, this.key, {...inherited, sizeBytes, measuredDay})
+  }
+
+  /** Records that restic has read a portion of the repository. */
+  recordRead(portion: DataPortion): void {
+    if (portion === 'all') return this.inherit([])
+
+    const {inherited} = this
+    if (inherited === undefined) return
+
+    const isRead = (byte: number): boolean => isSelected(portion, byte.toString(16).padStart(2, '0'))
+    const unread = inherited.unread.map((count, byte) => (isRead(byte) ? 0 : count))
+    INHERITED.set(this.state, this.key, {...inherited, unread})
+  }
+
   /** Clears the recorded check results. Called when a different repository now exists at the same address. */
   reset(): void {
     this.damage = 'no'
-    for (const value of [DAMAGED_SNAPSHOTS, PACKS, ROTATION]) value.delete(this.state, this.key)
+    for (const value of [CHECK_DAY, DAMAGED_SNAPSHOTS, INHERITED, PACKS, ROTATION]) value.delete(this.state, this.key)
   }
 
   get rotation(): Rotation | undefined {

@@ -69,6 +69,7 @@ export function beginUpload(
       )
     const forgotten = await repository.forget(abandoned.map(({id}) => id))
     ignoreFailure(forgotten, 'an append-only server refuses this, and the next upload tries again')
+    yield* integrity.recordInherited(snapshots, signingKeyOf(autopilot))
     yield* integrity.prepareWrite()
     // Do not replace a damaged snapshot until the repository is repaired. The replacement would reuse the same damaged
     // data, and the old snapshot may still be partly readable.
@@ -82,7 +83,7 @@ function upload(
   target: BackupTarget,
   autopilot: Autopilot,
   label: Label,
-  {isRestorable, original, parent, replaces, summary: plannedSummary}: UploadOptions,
+  {isRestorable, original, parent, references, replaces, summary: plannedSummary}: UploadOptions,
 ): Upload {
   const service = storedName(target.service)
   const key = signingKeyOf(autopilot)
@@ -188,7 +189,7 @@ function upload(
       yield* integrity.requireIntact()
       await tidyUp(record)
       const entries = draft?.listEntries?.()
-      if (entries !== undefined && original === undefined) await fileLists.write(record.id, entries)
+      if (entries !== undefined && original === undefined) await fileLists.write(record.id, entries, references)
 
       const isAuthentic = trustOf(record, key) === 'signed'
       return ok({receipt: receiptOf(record), isAuthentic, objectId: record.id})

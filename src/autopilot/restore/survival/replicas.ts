@@ -213,8 +213,8 @@ export class Candidates {
   private whyUnseen(target: BackupTarget): string | undefined {
     if (isRecentlyVerified(this.autopilot, target)) return undefined
 
-    const {failure} = this.autopilot.catalog.scan(target) ?? {}
-    return failure?.message ?? 'the newest backup at this destination has not been checked recently'
+    const {failure, unread} = this.autopilot.catalog.scan(target) ?? {}
+    return failure?.message ?? unread ?? 'the newest backup at this destination has not been checked recently'
   }
 
   private placeHint(

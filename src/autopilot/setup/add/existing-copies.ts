@@ -6,6 +6,7 @@ import type {Failure} from '../../../domain/failure.js'
 import {prose, type Prose} from '../../../domain/text/advice.js'
 import {formatDate} from '../../../domain/time/format.js'
 import {expiredAmong} from '../../backup/prune.js'
+import {outlivedAmong} from '../../backup/retention-losses.js'
 import {isManaged, measurementOf} from '../../backup/scan.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {DestinationSettings} from '../../core/settings/settings.js'
@@ -56,7 +57,7 @@ export async function confirmExistingCopies(
   command.progress.stop()
   if (losses.length > 0) {
     await command.warning(prose`${policy} would delete ${losses.join(', and ')}. ${advice}`)
-    if (!isDryRun) await confirm(command, `Add ${destination.name}, and let the next run delete these copies?`, {yes})
+    if (!isDryRun) await confirm(command, `Add ${destination.name}, and let the next runs delete these copies?`, {yes})
   }
 
   if (unlisted === undefined) return undefined
@@ -69,7 +70,7 @@ interface ExpiredCopies {
   readonly total: number
 }
 
-/** The next copy is not counted, because it displaces an old one under any policy. */
+/** Includes the copies that are too old for the policy, but not the one that the next copy displaces under any policy. */
 function expiredCopies(
   autopilot: Autopilot,
   target: BackupTarget,
@@ -96,7 +97,11 @@ function expiredCopies(
     }
 
     // A node's clock may be ahead, and a later run counts those copies too.
-    return ok({expired: expiredAmong(autopilot, target, replicas, Infinity), total: replicas.length})
+    const expired = new Set([
+      ...expiredAmong(autopilot, target, replicas, Infinity),
+      ...outlivedAmong(autopilot, autopilot.settings, target, replicas),
+    ])
+    return ok({expired: [...expired], total: replicas.length})
   })
 }
 

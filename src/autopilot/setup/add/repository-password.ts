@@ -78,6 +78,10 @@ export async function repositoryPassword(
   return command.fail('conflict', wrongPassword, {hint: 'Use the password that it was created with'})
 }
 
+export function copiedPasswordNote(file: string): string {
+  return `copied the repository password to ${file}. If you change the password, update that file`
+}
+
 /** True if restic finds a repository, and the password does not open it. Writes nothing. */
 async function isRejected(
   command: BaseCommand,

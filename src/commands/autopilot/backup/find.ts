@@ -1,6 +1,7 @@
 import {Args} from '@oclif/core'
 import {backupWarnings, shortBackupId} from '../../../autopilot/backup/catalog/selection.js'
-import {isExternalBackup} from '../../../autopilot/backup/external.js'
+import {isExternalBackup, leftOutNotes, type LeftOutPath} from '../../../autopilot/backup/external.js'
+import {chooseBackup} from '../../../autopilot/backup/lookup.js'
 import {removedServices} from '../../../autopilot/backup/removed.js'
 import {warnAboutLosses} from '../../../autopilot/cli/chosen-backup.js'
 import {AutopilotCommand} from '../../../autopilot/cli/command.js'
@@ -9,6 +10,7 @@ import {restoreLine} from '../../../autopilot/cli/restore-line.js'
 import {unusedFolder} from '../../../autopilot/cli/unused-folder.js'
 import type {Autopilot} from '../../../autopilot/core/autopilot.js'
 import type {ServiceSettings} from '../../../autopilot/core/settings/settings.js'
+import type {Backup} from '../../../autopilot/core/state/catalog-records.js'
 import {
   canPutBack,
   deletedFirst,
@@ -17,11 +19,11 @@ import {
   type Match,
 } from '../../../autopilot/restore/browse/search.js'
 import {CommandError} from '../../../cli/command-error.js'
-import {listFlags} from '../../../cli/flags.js'
+import {listFlags, textFlag} from '../../../cli/flags.js'
 import {asBytes, asTime, asYes} from '../../../cli/output/human.js'
 import {limitHeapGrowth} from '../../../cli/process/heap.js'
 import {defined} from '../../../domain/defined.js'
-import {EXIT_CODES} from '../../../domain/failure.js'
+import {EXIT_CODES, failure} from '../../../domain/failure.js'
 import {homelab, prose, sentences, type Prose} from '../../../domain/text/advice.js'
 import {counted} from '../../../domain/text/lines.js'
 import {formatDate} from '../../../domain/time/format.js'
@@ -44,7 +46,11 @@ export default class AutopilotBackupFind extends AutopilotCommand {
     service: Args.string({description: 'Service names. Default: all services with files.', ignoreStdin: true}),
   }
   static override strict = false
-  static override flags = {...limitFlag, ...listFlags}
+  static override flags = {
+    backup: textFlag('Search only this backup, or this restic snapshot of yours, whatever its paths.', 'ID'),
+    ...limitFlag,
+    ...listFlags,
+  }
 
   protected override readonly queryKind = 'list'
   protected override readonly memoryFallbackNote = 'this command continues, but is not recorded'
@@ -61,11 +67,17 @@ export default class AutopilotBackupFind extends AutopilotCommand {
     const services = await this.searchable(autopilot, [...new Set(names)])
     let matches: Match[] = []
     let searched = 0
-    for (const service of services) {
+    const leftOut = new Map<string, LeftOutPath>()
+    const backup = flags.backup === undefined ? undefined : await this.namedBackup(autopilot, services, flags.backup)
+    for (const service of services.filter(({name}) => backup === undefined || name === backup.service)) {
       this.progress.start(`search the backups of ${service.name}`)
       const onProgress = (number: number, total: number): void =>
         this.progress.update(`search the backups of ${service.name}`, (number - 1) / total, `${number} of ${total}`)
-      const found = await this.unwrap(searchFiles(autopilot, service, pattern, {onProgress, withExternal: true}))
+      const found = await this.unwrap(
+        searchFiles(autopilot, service, pattern, {backup, onProgress, withExternal: true}),
+      )
+      for (const entry of found.leftOut) leftOut.set(entry.path, leftOut.get(entry.path) ?? entry)
+
       for (const text of [...found.gaps, ...found.warnings]) await this.warning(`${service.name}: ${text}`)
       if (found.gaps.length > 0) this.endWith(EXIT_CODES.partial)
 
@@ -74,6 +86,8 @@ export default class AutopilotBackupFind extends AutopilotCommand {
     }
 
     this.progress.stop()
+    for (const note of leftOutNotes([...leftOut.values()], pattern)) this.note(note)
+
     matches = await limited(this, deletedFirst(matches), flags.limit)
     const [first] = matches
     const owner = services.find(({name}) => name === first?.backup.service)
@@ -96,6 +110,20 @@ export default class AutopilotBackupFind extends AutopilotCommand {
       empty: `no name matches "${pattern}" in ${counted(searched, 'backup')}`,
       ...(first && owner && {footer: await this.nextStep(autopilot, owner, first)}),
     })
+  }
+
+  /** Returns the backup with an ID from the first service that has it. Ends the command if none does. */
+  private async namedBackup(autopilot: Autopilot, services: readonly ServiceSettings[], id: string): Promise<Backup> {
+    let failed = failure('not-found', `backup ${id} not found`, {
+      hint: prose`To list all backups: ${homelab`autopilot backup list`}`,
+    })
+    for (const service of services) {
+      const chosen = await chooseBackup(autopilot, service, {id, withExternal: true})
+      if (chosen.isOk()) return chosen.value
+      if (chosen.error.kind !== 'not-found') failed = chosen.error
+    }
+
+    return this.fail(failed)
   }
 
   /** Returns the services to search, and says which guests are left out. */

@@ -1,22 +1,12 @@
 import {shortBackupId} from '../../../autopilot/backup/catalog/selection.js'
-import {withFlaws, type JudgedBackup} from '../../../autopilot/backup/flaws.js'
-import {
-  formerAddressHint,
-  knownBackups,
-  listBackups,
-  searchOtherStorages,
-  withOtherStorages,
-} from '../../../autopilot/backup/lookup.js'
+import {leftOutNotes} from '../../../autopilot/backup/external.js'
+import {listAllBackups} from '../../../autopilot/backup/list.js'
 import {removedServices} from '../../../autopilot/backup/removed.js'
-import {ScanBatch} from '../../../autopilot/backup/scan.js'
 import {AutopilotCommand, serviceArgs} from '../../../autopilot/cli/command.js'
-import {copyTargets, primaryTarget, type BackupTarget} from '../../../autopilot/core/settings/target.js'
 import {listFlags} from '../../../cli/flags.js'
 import {asBytes, asTime} from '../../../cli/output/human.js'
-import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
-import {fanOut} from '../../../services/operation/fan-out.js'
 
 export default class AutopilotBackupList extends AutopilotCommand {
   static override summary = 'List backups, newest first.'
@@ -39,45 +29,11 @@ export default class AutopilotBackupList extends AutopilotCommand {
       argv.length === 0
         ? [...settings.services.filter(({backup, isGone}) => backup || isGone), ...removedServices(autopilot)]
         : await this.restorableServices(argv as string[])
-    const primaries = services.map((service) => primaryTarget(settings, service))
-    const copies = copyTargets(settings, services)
-    const batch = new ScanBatch(autopilot, [...primaries, ...copies])
-    const backups: JudgedBackup[] = []
-    const unsearched = new Set<string>()
-    // Scan the primary destination first, because the copy destinations are compared with it.
-    for (const targets of [primaries, copies]) {
-      const list = (target: BackupTarget) =>
-        listBackups(autopilot, target, {batch, withExternal: true, withOthers: targets === primaries})
-      const lists = await autopilot.catalog.batchScans(() => fanOut(targets, ({name}) => name, list, {parallel: 4}))
-      for (const [index, listed] of lists.entries()) {
-        if (!listed.ok) {
-          await this.warning(
-            `${listed.target}: ${listed.error.message}; showing the backups from the last successful scan`,
-          )
-        }
+    const {backups, hints, leftOut, warnings} = await listAllBackups(autopilot, services)
+    for (const warning of warnings) await this.warning(warning)
 
-        const target = targets[index]!
-        let found = listed.ok ? listed.value : knownBackups(autopilot, target)
-        if (targets === primaries) {
-          const elsewhere = await searchOtherStorages(autopilot, target.service, batch)
-          for (const message of elsewhere.unsearched) unsearched.add(message)
-
-          found = withOtherStorages(found, elsewhere).sort((a, b) => b.time - a.time)
-        }
-
-        backups.push(...withFlaws(autopilot, target.service, found))
-      }
-    }
-
-    for (const message of unsearched) await this.warning(message)
-
-    // Avoid duplicates: a copy on another Proxmox storage also appears among the guest's own backups.
-    const isListedAsCopy = ({from, id}: JudgedBackup): boolean =>
-      from !== undefined &&
-      backups.some((copy) => copy.id === id && copy.place !== undefined && copy.from === undefined)
-    const rows = backups
-      .filter((backup) => !isListedAsCopy(backup))
-      .map(({externalPaths, from, heldBy, id, notes, place, reason, run, service, sizeBytes, state, time}) => ({
+    const rows = backups.map(
+      ({externalPaths, from, heldBy, id, notes, place, reason, run, service, sizeBytes, state, time}) => ({
         service,
         createdAt: new Date(time).toISOString(),
         // Before version 0.17, restic records no size.
@@ -86,8 +42,9 @@ export default class AutopilotBackupList extends AutopilotCommand {
         id,
         run,
         ...defined({reason, from, place, heldBy, notes, isExternal: externalPaths && true}),
-      }))
-    for (const hint of compact(primaries.map((target) => formerAddressHint(autopilot, target)))) this.note(hint)
+      }),
+    )
+    for (const note of [...hints, ...leftOutNotes(leftOut)]) this.note(note)
 
     for (const {isRemoved, name} of services) {
       if (isRemoved && rows.some(({service}) => service === name)) {

@@ -139,6 +139,7 @@ function storageOf(backup: BackupSettings): object {
     location,
     maxAgeMs,
     readBack,
+    repositoryPasswordSource: _source,
     retention,
     root,
     schedule,

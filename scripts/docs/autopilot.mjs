@@ -46,7 +46,7 @@ const EVENT_MEANINGS = {
   backup_success: 'A backup succeeded.',
   backup_failed: 'A backup failed, or a problem finding was opened, such as a missing disk or a damaged backup.',
   backup_stale: 'A service has no recent backup, or a destination has no recent backup copy.',
-  backup_notice: 'A notice needs your review, such as many deleted files, or a hold expires in a week.',
+  backup_notice: 'A notice needs your review, such as many deleted files, or a held backup was released.',
   copies_kept: 'Expired backups or copies could not be deleted.',
   update_available: 'A service has updates available.',
   update_success: 'An update succeeded.',

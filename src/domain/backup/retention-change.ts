@@ -123,7 +123,9 @@ export function lostBackups<T extends Listed>(
     {old: daysKept(prunable, before.toReversed(), period), now: daysKept(prunable, after.toReversed(), period)},
   ]
   const outlivedWith = (pruners: readonly Pruner[]): Set<T> => {
-    const runsPerDay = pruners.reduce((sum, pruner) => sum + (pruner.protected === true ? 0 : pruner.runsPerDay), 0)
+    const total = pruners.reduce((sum, pruner) => sum + (pruner.protected === true ? 0 : pruner.runsPerDay), 0)
+    // One pruner may thin out the backups of another to one a day. The simulation covers the case that it does not.
+    const runsPerDay = pruners.length > 1 ? Math.min(1, total) : total
     return new Set(pruners.flatMap(({keep}) => outlivedBackups(prunable, {keep, runsPerDay}, day)))
   }
 

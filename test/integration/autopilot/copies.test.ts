@@ -160,6 +160,11 @@ describe('copies at other destinations', () => {
       expect(parse(config()).backup.copies).to.deep.equal([disk('usb', {retention: {keep_monthly: 60}, rate: '20MiB'})])
     })
 
+    it('a policy that deletes nothing today needs --yes if the old copies have no place in it', async () => {
+      const {stderr} = await homelab.run(`autopilot add copy ${at('usb')} --keep-last 10`, {exitCode: 2})
+      expect(stderr).to.contain('2 of 3 copies of photos')
+    })
+
     it('a shorter policy needs --yes, and its deletions are previewed and reported', async () => {
       const before = config()
       const add = `autopilot add copy ${at('usb')} --keep-last 1`

@@ -93,6 +93,23 @@ describe('the schedule and retention of one service', () => {
     expect(await json('autopilot schedule hourly --service dns --yes')).to.include({changed: true})
   })
 
+  it('edit asks about a retention that deletes nothing today, but has no place for last month', async () => {
+    await backUpDaily(1)
+    await site.cluster.simulator.advance(40 * 86_400)
+    await backUpDaily(1)
+    const refused = await edit({retention: {keep_last: 10}})
+    expect(refused.stderr).to.contain('pruning deletes 1 backup of dns')
+    expect(refused.exitCode).to.equal(2)
+    expect((await edit({retention: {keep_last: 10, keep_monthly: 3}})).exitCode).to.equal(0)
+  })
+
+  it('an hourly schedule says what the retention keeps of it', async () => {
+    site.configure({storage: 'nas', retention: {keep_last: 3, keep_daily: 14}})
+    const {stderr} = await site.run('autopilot schedule hourly --service dns')
+    expect(stderr).to.contain('the last 3 backups (about 3 hours), plus 14 daily backups').and.to.contain('keep_hourly')
+    expect((await site.run('autopilot schedule 02:00 --service dns')).stderr).not.to.contain('retention')
+  })
+
   it('the retention of a service applies to pruning and estimates, but a copy keeps its own', async () => {
     const backup = (copy: object) => ({storage: 'nas', copies: [{name: 'second', storage: 'local', ...copy}]})
     const counts = async () => {

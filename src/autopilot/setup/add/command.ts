@@ -26,6 +26,7 @@ import type {KnownGuest} from '../../core/settings/known-guest.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
 import type {Fields} from '../../platforms/service-kind.js'
 import {refusalOf} from './questions.js'
+import {copiedPasswordNote} from './repository-password.js'
 
 export const addFlags = {
   ...dryRunFlag,
@@ -136,6 +137,11 @@ export abstract class AddCommand extends AutopilotCommand {
   protected async add(addition: Addition, flags: AddFlags) {
     const {result, text} = await this.testAndSave(addition, flags)
     if (flags['dry-run']) return this.present(result, {text, verbatim: true})
+
+    const password = this.savedSecrets['repository_password']
+    if (password !== undefined && 'password-file' in flags && flags['password-file']) {
+      this.note(copiedPasswordNote(password))
+    }
 
     const isFirst = this.initialText !== undefined
     const [purpose, next] = this.nextStep(addition.next)

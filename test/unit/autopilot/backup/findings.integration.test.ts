@@ -279,18 +279,34 @@ describe('findings and alerts', () => {
   })
 
   describe('holds', () => {
-    it('a notice and its hold end silently after 90 days, but not in the first backup after a jump of the clock', async () => {
+    it('a notice and its hold end with an alert, once backups on three days are 90 days later', async () => {
       lab.configureBackup({maxAgeMs: 365 * DAY_MS})
       const held = await loseData()
       await lab.alerts()
-      lab.clock.advance(85 * DAY_MS)
-      await lab.nights(2)
       lab.clock.advance(100 * DAY_MS)
-      await lab.night()
+      await lab.nights(3)
       expect(lab.primary.runs('db')).to.include(held)
       await lab.night()
-      expect([await lab.alerts(), lab.findings()]).to.deep.equal([[], []])
+      expect(await lab.alerts())
+        .to.have.length(1)
+        .and.to.match(/has expired after 90 days/)
       expect(lab.primary.runs('db')).not.to.include(held)
+      await lab.night()
+      expect([await lab.alerts(), lab.findings()]).to.deep.equal([[], []])
+    })
+
+    it('a day of hourly backups with a wrong clock ends no notice', async () => {
+      lab.configureBackup({maxAgeMs: 1000 * DAY_MS})
+      const held = await loseData()
+      await lab.nights(3)
+      lab.clock.advance(400 * DAY_MS)
+      for (let hour = 0; hour < 24; hour++) {
+        lab.clock.advance(DAY_MS / 24)
+        await lab.backUp()
+      }
+
+      expect(lab.findings().map(({code}) => code)).to.deep.equal(['size-dropped'])
+      expect(lab.primary.runs('db')).to.include(held)
     })
 
     it('the hold of a problem never expires', async () => {

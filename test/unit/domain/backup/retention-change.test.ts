@@ -2,11 +2,12 @@ import {expect} from 'chai'
 import {
   keepsLess,
   lostBackups,
+  outlivedBackups,
   retentionIn,
   withRules,
   type Pruner,
 } from '../../../../src/domain/backup/retention-change.js'
-import type {Retention, RetentionMark} from '../../../../src/domain/backup/retention.js'
+import {decideRetention, type Retention, type RetentionMark} from '../../../../src/domain/backup/retention.js'
 
 const DAY = 86_400
 const nightly = (keep: Retention): Pruner => ({keep, runsPerDay: 1})
@@ -56,6 +57,24 @@ describe('changes of a retention policy', () => {
 
   it('does not report protected or renamed backups as lost', () => {
     expect(lostDays(['protected', 'renamed', 'keep'], {all: true}, {last: 1})).to.deep.equal([2])
+  })
+
+  it('reports the backups that are too old for the new policy of a job, although its next run deletes none', () => {
+    const backups = [0, 31, 60, 61, 62].map((day) => ({day, mark: 'keep' as const, time: day * DAY}))
+    const lost = (keep: Retention) =>
+      lostBackups(backups, [nightly({daily: 7, monthly: 6})], [nightly(keep)], {time: 63 * DAY, timeZone: 'UTC'})
+    expect(lost({last: 14}).map(({day}) => day)).to.deep.equal([0, 31])
+    expect(lost({daily: 5, monthly: 4})).to.deep.equal([])
+  })
+
+  it('calls no backup outlived that a policy has kept night after night', () => {
+    const pruner = nightly({last: 3, daily: 14, weekly: 8, monthly: 6, yearly: 1})
+    let kept: {time: number; group: string}[] = []
+    for (let day = 0; day < 400; day++) {
+      const decisions = decideRetention([...kept, {time: day * DAY, group: 'all'}], pruner.keep, 'UTC')
+      kept = decisions.filter(({mark}) => mark === 'keep').map(({item}) => item)
+      expect(outlivedBackups(kept, pruner, {time: (day + 0.9) * DAY, timeZone: 'UTC'}), `day ${day}`).to.be.empty
+    }
   })
 
   const WEEK = nightly({daily: 7})

@@ -70,15 +70,10 @@ export interface LeftOutPath {
 
 /**
  * Returns the paths of some snapshots that belong to no service, those of the newest snapshot first.
- * @param options `withParents` adds the paths of which services have only a part, as `/srv` for `/srv/photos`
+ * @param withParents true to add the paths of which services have only a part, as `/srv` for `/srv/photos`
  */
-export function leftOutPaths(
-  autopilot: Autopilot,
-  snapshots: readonly Backup[],
-  {withParents = false} = {},
-): LeftOutPath[] {
-  const known =
-    snapshots.length === 0 ? [] : autopilot.settings.services.flatMap((service) => servicePaths(autopilot, service))
+export function leftOutPaths(autopilot: Autopilot, snapshots: readonly Backup[], withParents = false): LeftOutPath[] {
+  const known = autopilot.settings.services.flatMap((service) => servicePaths(autopilot, service))
   // Every service at a destination lists the same snapshots.
   const unique = [...Map.groupBy(snapshots, ({id}) => id).values()].map(([first]) => first!)
   const pairs = unique
@@ -104,9 +99,7 @@ export function leftOutNotes(leftOut: readonly LeftOutPath[], pattern = '*'): Pr
     return prose`Left out ${what}, because it belongs to no service. To search the one of ${formatDate(time)}: ${search}`
   })
   const more = leftOut.length - MAX_NOTES
-  return more > 0
-    ? [...notes, `Also left out: ${counted(more, 'other path')}, which \`restic snapshots\` lists`]
-    : notes
+  return more > 0 ? [...notes, `Also left out ${counted(more, 'other path')}`] : notes
 }
 
 function overlapsAny(path: string, others: readonly string[]): boolean {

@@ -4,23 +4,16 @@ import type {Autopilot} from '../core/autopilot.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import {copyTargets, primaryTarget, type BackupTarget} from '../core/settings/target.js'
 import type {Backup} from '../core/state/catalog-records.js'
-import {leftOutPaths, type LeftOutPath} from './external.js'
+import {leftOutPaths} from './external.js'
 import {withFlaws, type JudgedBackup} from './flaws.js'
 import {formerAddressHint, knownBackups, listWithSnapshots, searchOtherStorages, withOtherStorages} from './lookup.js'
 import {ScanBatch} from './scan.js'
 
-interface BackupList {
-  /** Those at the primary destination first, and the newest first for each service. */
-  readonly backups: readonly JudgedBackup[]
-  /** One message for each destination or storage that could not be listed. */
-  readonly warnings: readonly string[]
-  /** Name the former addresses of the primary destination. */
-  readonly hints: readonly string[]
-  readonly leftOut: readonly LeftOutPath[]
-}
-
-/** Lists the backups and copies of some services, and the owner's restic snapshots of their files. */
-export async function listAllBackups(autopilot: Autopilot, services: readonly ServiceSettings[]): Promise<BackupList> {
+/**
+ * Lists the backups and copies of some services, and the owner's restic snapshots of their files. `warnings` names the
+ * places that could not be listed, `hints` the former addresses, and `leftOut` the snapshots of other paths.
+ */
+export async function listAllBackups(autopilot: Autopilot, services: readonly ServiceSettings[]) {
   const {catalog, settings} = autopilot
   const primaries = services.map((service) => primaryTarget(settings, service))
   const copies = copyTargets(settings, services)

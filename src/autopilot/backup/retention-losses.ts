@@ -4,7 +4,6 @@ import {keepsLess, outlivedBackups} from '../../domain/backup/retention-change.j
 import {keepsAll, type Retention} from '../../domain/backup/retention.js'
 import {compact} from '../../domain/compact.js'
 import {counted} from '../../domain/text/lines.js'
-import {DAY_MS} from '../../domain/time/duration.js'
 import {formatDate} from '../../domain/time/format.js'
 import {nextScheduled} from '../../domain/time/schedule.js'
 import type {Autopilot} from '../core/autopilot.js'
@@ -16,9 +15,9 @@ import {isManaged} from './scan.js'
 
 type Policies = Map<string, Retention>
 
-/** How far ahead the runs of a new schedule are simulated. */
-const PREVIEW_MS = 7 * DAY_MS
-const MAX_PREVIEW_RUNS = 1000
+const DAY_SECONDS = 86_400
+const WEEK_SECONDS = 7 * DAY_SECONDS
+const MAX_COUNTED_RUNS = 1500
 
 /**
  * True if any policy or schedule differs in a way that could expire backups. Reads no state.
@@ -29,11 +28,11 @@ export function mayKeepLess(before: AutopilotSettings | undefined, after: Autopi
 
   const schedulesIn = (settings: AutopilotSettings, name: string | undefined): string =>
     settings.services.find((service) => service.name === name)?.schedule ?? settings.backup.schedule
+  const isMoreFrequent = (schedule: string, other: string): boolean =>
+    schedule !== other && runsPerDay(schedule, now, after.timeZone) > runsPerDay(other, now, after.timeZone)
   // `undefined` stands for the guests that have no entry.
   const names = [undefined, ...[...before.services, ...after.services].map(({name}) => name)]
-  if (names.some((name) => isMoreFrequent(schedulesIn(after, name), schedulesIn(before, name), now, after.timeZone))) {
-    return true
-  }
+  if (names.some((name) => isMoreFrequent(schedulesIn(after, name), schedulesIn(before, name)))) return true
 
   const [old, edited] = [policiesOf(before), policiesOf(after)]
   // A guest that gets or loses an entry of its own changes between its own policy and the general one.
@@ -57,13 +56,12 @@ export function retentionLosses(
   const warnings: string[] = []
   for (const target of allTargets(after)) {
     const old = previous.get(target.name)
-    const displaced = before && old ? displacedBackups(autopilot, paceOf(before, old), paceOf(after, target)) : []
     const managed = autopilot.catalog.replicas(target).filter((replica) => isManaged(autopilot, replica))
     const outlived = without(
       outlivedAmong(autopilot, after, target, managed),
       before && old ? [...outlivedAmong(autopilot, before, old, managed), ...expiredAt(autopilot, old, Infinity)] : [],
     )
-    const all = [...newlyExpired(autopilot, old, target), ...displaced, ...outlived]
+    const all = [...newlyExpired(autopilot, old, target), ...outlived]
     const lost = [...new Map(all.map((receipt) => [receipt.id, receipt])).values()]
     if (lost.length === 0) continue
 
@@ -90,11 +88,10 @@ export function outlivedAmong(
 
   const now = autopilot.timing.now()
   // With a newer backup and the strictest policy, only the held and protected ones stay.
-  const prunable = expiredAmong(autopilot, target, [plannedAt(now), ...replicas], now, {last: 1})
-  const pruner = {
-    keep: retentionAt(target),
-    runsPerDay: runsPerDay(paceOf(settings, target).schedule, now, settings.timeZone),
-  }
+  const next: Replica = {receipt: {id: '', run: '', time: now, sizeBytes: 0}, observations: [{kind: 'read', at: now}]}
+  const prunable = expiredAmong(autopilot, target, [next, ...replicas], now, {last: 1})
+  const schedule = target.destination.schedule ?? scheduleOf(settings, target.service)
+  const pruner = {keep: retentionAt(target), runsPerDay: runsPerDay(schedule, now, settings.timeZone)}
   const items = prunable.map((receipt) => ({receipt, time: receipt.time / 1000}))
   return outlivedBackups(items, pruner, {time: now / 1000, timeZone: settings.timeZone}).map(({receipt}) => receipt)
 }
@@ -105,21 +102,20 @@ export function frequentBackupNotes(
   after: AutopilotSettings,
   now: number,
 ): string[] {
-  const notes = allTargets(after)
-    .filter(({destination}) => destination.isPrimary && destination.prune)
-    .map((target) => {
-      const {name} = target.service
-      const schedule = scheduleOf(after, target.service)
-      const old = before?.services.find((service) => service.name === name)
-      if (before !== undefined && schedule === (old?.schedule ?? before.backup.schedule)) return undefined
+  const notes = new Set<string>()
+  // `undefined` stands for the guests that have no entry.
+  for (const entry of [...(after.guests ? [undefined] : []), ...after.services.filter(({backup}) => backup)]) {
+    const {name, retention, schedule: own} = entry ?? {}
+    const schedule = own ?? after.backup.schedule
+    const old = before?.services.find((service) => service.name === name)?.schedule ?? before?.backup.schedule
+    const perDay = schedule === old ? 0 : runsPerDay(schedule, now, after.timeZone)
+    const subject = (own ?? retention) === undefined ? '' : ` of ${name}`
+    if (perDay > 1) {
+      notes.add(`The retention policy${subject} keeps ${keptText(retention ?? after.backup.retention, perDay)}`)
+    }
+  }
 
-      const perDay = runsPerDay(schedule, now, after.timeZone)
-      return perDay > 1.5 ? {name, kept: keptText(retentionAt(target), perDay)} : undefined
-    })
-  return [...Map.groupBy(compact(notes), ({kept}) => kept)].map(([kept, group]) => {
-    const subject = group.length === 1 ? group[0]!.name : counted(group.length, 'service')
-    return `For ${subject}, the retention policy keeps ${kept}`
-  })
+  return [...notes]
 }
 
 function keptText(retention: Retention, perDay: number): string {
@@ -135,19 +131,16 @@ function keptText(retention: Retention, perDay: number): string {
   return hourly > 0 || lastHours >= 24 ? kept : `${kept}. To keep more of the last day, add keep_hourly: 24 to it`
 }
 
+/** Averages the runs of the coming week, or takes the gap between the next two if they are further apart. */
 function runsPerDay(schedule: string, now: number, timeZone: string): number {
-  const times = runTimes(schedule, now, timeZone)
-  if (times.length === MAX_PREVIEW_RUNS) return (MAX_PREVIEW_RUNS * DAY_MS) / (times.at(-1)! - now)
-  if (times.length > 1) return (times.length * DAY_MS) / PREVIEW_MS
+  const first = nextScheduled(schedule, now / 1000, timeZone) ?? Infinity
+  let [last, count] = [first, 0]
+  for (; last < first + WEEK_SECONDS && count < MAX_COUNTED_RUNS; count++) {
+    last = nextScheduled(schedule, last, timeZone) ?? Infinity
+  }
 
-  // A weekly or rarer schedule.
-  const first = nextScheduled(schedule, now / 1000, timeZone)
-  const second = first && nextScheduled(schedule, first, timeZone)
-  return first && second ? DAY_MS / 1000 / (second - first) : 0
-}
-
-function plannedAt(time: number): Replica {
-  return {receipt: {id: '', run: '', time, sizeBytes: 0}, observations: [{kind: 'read', at: time, sizeBytes: 0}]}
+  // Whole days, so that the start or end of summer time makes no difference.
+  return count / Math.max(1, Math.round((last - first) / DAY_SECONDS)) || 0
 }
 
 function newlyExpired(autopilot: Autopilot, old: BackupTarget | undefined, target: BackupTarget): Receipt[] {
@@ -156,53 +149,9 @@ function newlyExpired(autopilot: Autopilot, old: BackupTarget | undefined, targe
   return without(expiredAt(autopilot, target, time), old === undefined ? [] : expiredAt(autopilot, old, time))
 }
 
-/** A target, and the schedule on which backups arrive there. */
-interface Pace {
-  readonly target: BackupTarget
-  readonly schedule: string
-}
-
-function paceOf(settings: AutopilotSettings, target: BackupTarget): Pace {
-  return {target, schedule: target.destination.schedule ?? scheduleOf(settings, target.service)}
-}
-
-/**
- * Returns the backups that more frequent ones push out: with `keep_last: 7`, hourly backups replace a week of nightly
- * ones in seven hours. Those of the last day do not count, because replacing them is the purpose of the change.
- */
-function displacedBackups(autopilot: Autopilot, old: Pace, next: Pace): Receipt[] {
-  const {timeZone} = autopilot.settings
-  const now = autopilot.timing.now()
-  if (!isMoreFrequent(next.schedule, old.schedule, now, timeZone)) return []
-
-  const expiredWith = ({schedule, target}: Pace): Receipt[] => {
-    const planned = runTimes(schedule, now, timeZone).map((time) => plannedAt(time))
-    return expiredAt(autopilot, target, now + PREVIEW_MS, planned)
-  }
-
-  return without(expiredWith(next), expiredWith(old)).filter(({time}) => time < now - DAY_MS)
-}
-
 function without(receipts: readonly Receipt[], others: readonly Receipt[]): Receipt[] {
   const ids = new Set(others.map(({id}) => id))
   return receipts.filter(({id}) => !ids.has(id))
-}
-
-function isMoreFrequent(schedule: string, other: string, now: number, timeZone: string): boolean {
-  return schedule !== other && runTimes(schedule, now, timeZone).length > runTimes(other, now, timeZone).length
-}
-
-/** Returns the times of a schedule's runs in the coming week, in ms since 1970. */
-function runTimes(schedule: string, now: number, timeZone: string): number[] {
-  const times: number[] = []
-  while (times.length < MAX_PREVIEW_RUNS) {
-    const time = (nextScheduled(schedule, (times.at(-1) ?? now) / 1000, timeZone) ?? Infinity) * 1000
-    if (time > now + PREVIEW_MS) break
-
-    times.push(time)
-  }
-
-  return times
 }
 
 function allTargets(settings: AutopilotSettings): BackupTarget[] {

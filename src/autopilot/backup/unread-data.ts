@@ -11,10 +11,9 @@ import {reportFindings, scopeOf} from './findings.js'
 export function reviewUnreadData(autopilot: Autopilot, target: BackupTarget, unread: UnreadData | undefined): void {
   const {catalog, settings} = autopilot
   const {isPrimary, name} = target.destination
+  const isSlow = unread !== undefined && (unread.cycleDays ?? Infinity) > DEFAULT_CYCLE_DAYS
   const scope = {...scopeOf(target, ['slow-read-back']), service: ALL_SERVICES}
-  if (unread === undefined || (unread.cycleDays ?? Infinity) <= DEFAULT_CYCLE_DAYS) {
-    return reportFindings(autopilot, scope, [])
-  }
+  if (!isSlow) return reportFindings(autopilot, scope, [])
 
   // The advice names the service, so it must be one of the config file, and have a backup to verify.
   const isConfigured = settings.services.some((service) => service.name === target.service.name)

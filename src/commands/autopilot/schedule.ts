@@ -132,39 +132,33 @@ export default class AutopilotSchedule extends AutopilotCommand {
     const main = this.unwrap(checkEditable(target.file, environment))
     const before = file === target.file ? main : (existingText(file) ?? '')
     const changes = [{file, before, after: this.unwrap(edit(before))}]
-    const notes = await this.confirmLosses(changes, yes)
+    await this.confirmLosses(changes, yes)
     await this.unwrap(saveConfig(target, () => ok(changes), this.runtime.now()))
     this.note(`saved ${file}`)
-    for (const note of notes) this.note(note)
     if (this.deploymentRecord() !== undefined) {
       this.note(prose`To apply it in the container: ${homelab`autopilot deploy`}`)
     }
   }
 
-  /**
-   * Shows the backups that the new schedule expires, and ends the command unless the user agrees. Returns the notes about
-   * what is kept of frequent backups.
-   */
-  private async confirmLosses(changes: readonly ConfigFileChange[], yes: boolean): Promise<string[]> {
+  /** Shows what is kept of the new schedule and which backups it expires, and ends the command unless the user agrees. */
+  private async confirmLosses(changes: readonly ConfigFileChange[], yes: boolean): Promise<void> {
     const settings = await this.fileSettings()
     const target = {environment: this.environment, file: settings.file, signal: this.signal}
-    const now = this.runtime.now()
     const edited = await this.unwrap(settingsAfter(target, changes))
-    if (!mayKeepLess(settings, edited, now)) return frequentBackupNotes(settings, edited, now)
+    for (const note of frequentBackupNotes(settings, edited, this.runtime.now())) this.note(note)
+    if (!mayKeepLess(settings, edited, this.runtime.now())) return
 
     const autopilot = await this.openWith(settings, 'read')
     const withGuests = {...target, guests: autopilot.state.guests()}
     const before = await this.unwrap(settingsAfter(withGuests, []))
     const after = await this.unwrap(settingsAfter(withGuests, changes))
     const losses = retentionLosses(autopilot, before, after, {isDeployed: this.deploymentRecord() !== undefined})
-    const notes = frequentBackupNotes(before, after, now)
-    if (losses.length === 0) return notes
+    if (losses.length === 0) return
 
     for (const loss of losses) await this.warning(loss)
 
     this.note(prose`To keep more backups, first change the retention policy: ${homelab`autopilot edit`}`)
     await confirm(this, 'Save the new schedule?', {yes})
-    return notes
   }
 }
 

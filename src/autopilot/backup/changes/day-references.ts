@@ -125,12 +125,8 @@ function rowDrifts({components: before = []}: Receipt, {components}: InspectionC
 }
 
 /** Returns the reported losses that a reference could find again, or that may go on today. */
-export function stillReported(
-  reported: readonly ReportedLoss[],
-  references: readonly Hold[],
-  now: number,
-): ReportedLoss[] {
+export function stillReported(losses: readonly ReportedLoss[], references: readonly Hold[], now: number) {
   const since = Math.min(now - SAME_DAY_MS, ...references.map(({time}) => time))
-  const latest = new Map(reported.map((loss) => [`${loss.isCritical} ${loss.path}`, loss]))
+  const latest = new Map(losses.map((loss) => [`${loss.isCritical} ${loss.path}`, loss]))
   return [...latest.values()].filter(({at}) => at > since && at <= now)
 }

@@ -6,8 +6,6 @@ import type {FindingDraft, Hold, StoredFinding} from '../../core/state/catalog-r
 import {contains, type Comparison} from './compare.js'
 import type {InspectionContext} from './context.js'
 import {SAME_DAY_MS, type ReportedLoss} from './day-references.js'
-import type {Loss} from './loss.js'
-import type {RowSelection} from './selection.js'
 import {MIN_FILES} from './trees.js'
 import {holdOf, pathOfSubject} from './wording.js'
 
@@ -29,15 +27,11 @@ export function wasReported({changes, notice}: Candidate, reported: readonly Rep
  * Adds a reference's notice to those of the later backups. It replaces them if it shows that the loss began earlier.
  * @param candidates the notices from the comparisons with later backups
  */
-export function withCandidate(
-  candidates: readonly Candidate[],
-  added: Candidate,
-  context: InspectionContext,
-): Candidate[] {
+export function withCandidate(candidates: Candidate[], added: Candidate, context: InspectionContext): Candidate[] {
   const others = candidates.filter(({notice}) => notice.code === 'files-lost')
   const countOf = ({notice}: Candidate): number => notice.loss?.files ?? 1
   const wider = others.find(({notice}) => covers(asLoss(notice), added.notice))
-  if (wider !== undefined && countOf(added) <= countOf(wider) * LARGER_LOSS + 2) return [...candidates]
+  if (wider !== undefined && countOf(added) <= countOf(wider) * LARGER_LOSS + 2) return candidates
 
   const replaced = others.filter(({notice}) => isWithin(pathOf(notice), pathOf(added.notice)))
   const isCritical = [added, ...replaced].some(({notice}) => notice.isCritical)
@@ -47,15 +41,11 @@ export function withCandidate(
 }
 
 /** Also holds those of some later backups that have deleted files which the notice's own backups lack. */
-export function withLaterHolds(
-  notice: FindingDraft,
-  backups: readonly Hold[],
-  context: InspectionContext,
-): FindingDraft {
+export function withLaterHolds(notice: FindingDraft, later: readonly Hold[], context: InspectionContext): FindingDraft {
   const holds = [...(notice.holds ?? [])]
   if (holds.length === 0) return notice
 
-  for (const backup of backups.filter(({time}) => time > holds[0]!.time)) {
+  for (const backup of later.filter(({time}) => time > holds[0]!.time)) {
     const changes = context.comparisonWith(backup)
     const isNeeded = changes && unheldLosses({notice, changes}, holds, context).some(({kind}) => kind === 'deleted')
     if (isNeeded) holds.push(holdOf(backup))
@@ -90,11 +80,7 @@ function covers({isCritical, path}: Omit<ReportedLoss, 'at'>, notice: FindingDra
   return path.startsWith('/') && isWithin(pathOf(notice), path) && (isCritical === true || !notice.isCritical)
 }
 
-function unheldLosses(
-  {changes, notice}: Candidate,
-  holds: readonly Hold[],
-  {comparisonWith}: InspectionContext,
-): RowSelection<Loss> {
+function unheldLosses({changes, notice}: Candidate, holds: readonly Hold[], {comparisonWith}: InspectionContext) {
   const held = compact(holds.map((hold) => comparisonWith(hold)?.earlier))
   const path = pathOf(notice)
   return changes.losses.filter(({file}) => isWithin(file.path, path) && !held.some((backup) => contains(backup, file)))

@@ -95,9 +95,7 @@ export function inspectRows(
 
   const lasting = open.filter(({subject}) => !opened.some((draft) => draft.subject === subject))
   const isCounted = rowCounts.length > 0 && now - rowCounts.at(-1)!.time < MIN_SAMPLE_MS
-  const counts = components
-    .filter(({database}) => database?.rows !== undefined)
-    .map(({database, name}) => ({name, database: database!}))
+  const counts = components.filter(({database}) => database?.rows !== undefined)
   if (!isCounted && counts.length > 0) rowCounts.push({time: now, components: counts})
   return {findings: [...lasting, ...opened], reported, rowCounts}
 }
@@ -105,12 +103,8 @@ export function inspectRows(
 /** Returns the recorded counts from those of a day ago on, oldest first. */
 function countsOfDay(recorded: readonly RowCounts[], {now}: InspectionContext): RowCounts[] {
   const past = recorded.filter(({time}) => time <= now)
-  return past.slice(
-    Math.max(
-      0,
-      past.findLastIndex(({time}) => now - time > DAY_MS - MIN_SAMPLE_MS),
-    ),
-  )
+  const first = past.findLastIndex(({time}) => now - time > DAY_MS - MIN_SAMPLE_MS)
+  return past.slice(Math.max(0, first))
 }
 
 /**

@@ -19,6 +19,7 @@ import {deletedSnapshotDamage} from './integrity.js'
 import {repositoryLogin} from './login.js'
 import {readMirroredIndex} from './mirror/location.js'
 import {adoptRepository, ensureRepository, findRepository, locateRepository, type OpenRepository} from './open.js'
+import {recordInherited, unreadData} from './read-back/inherited.js'
 import {listSnapshotFiles, payloadOf, type SnapshotRead} from './read.js'
 import {watchRepacking} from './repacking.js'
 import {
@@ -85,8 +86,8 @@ function resticDestination(target: BackupTarget, autopilot: Autopilot, address: 
       const all = yield* opened.repository.snapshots(batch)
       const snapshots = all.filter((snapshot) => isSnapshotOf(snapshot, service))
       const key = signingKeyOf(autopilot)
-      yield* opened.integrity.recordInherited(all, key)
-      const unread = await opened.integrity.unreadData(target.service.name, known.length > 0)
+      yield* recordInherited(opened.integrity.checked, all, key)
+      const unread = await unreadData(opened.integrity.checked, target.service.name, known.length > 0)
       const damageOf = opened.integrity.damageOf()
       const replicas = withoutDuplicates(snapshots, known).map((snapshot): Listed => {
         const recorded = known.find(({id}) => id === snapshot.id)

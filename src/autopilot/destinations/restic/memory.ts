@@ -36,8 +36,6 @@ interface Inherited {
   readonly unread: readonly number[]
   /** The size of the whole repository. */
   readonly sizeBytes?: number
-  /** In days since 1970. */
-  readonly measuredDay?: number | undefined
 }
 
 interface LocalScan {
@@ -159,9 +157,9 @@ export class CheckHistory {
     INHERITED.set(this.state, this.key, {packCount: packs.length, unread})
   }
 
-  setInheritedSize(sizeBytes: number, measuredDay: number | undefined): void {
+  setInheritedSize(sizeBytes: number): void {
     const {inherited} = this
-    if (inherited !== undefined) INHERITED.set(this.state, this.key, {...inherited, sizeBytes, measuredDay})
+    if (inherited !== undefined) INHERITED.set(this.state, this.key, {...inherited, sizeBytes})
   }
 
   /** Records that restic has read a portion of the repository. */

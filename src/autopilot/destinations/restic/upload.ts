@@ -19,6 +19,7 @@ import {writeFinal} from './immutable/write.js'
 import {S3_CONNECTION_LIMIT} from './login.js'
 import {writeMirror} from './mirror/write.js'
 import type {OpenRepository} from './open.js'
+import {recordInherited} from './read-back/inherited.js'
 import {
   backupTags,
   CHECKPOINT,
@@ -69,7 +70,7 @@ export function beginUpload(
       )
     const forgotten = await repository.forget(abandoned.map(({id}) => id))
     ignoreFailure(forgotten, 'an append-only server refuses this, and the next upload tries again')
-    yield* integrity.recordInherited(snapshots, signingKeyOf(autopilot))
+    yield* recordInherited(integrity.checked, snapshots, signingKeyOf(autopilot))
     yield* integrity.prepareWrite()
     // Do not replace a damaged snapshot until the repository is repaired. The replacement would reuse the same damaged
     // data, and the old snapshot may still be partly readable.

@@ -2,7 +2,7 @@
 
 import {externalBackups, leftOutNotes, leftOutPaths} from '../../backup/external.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import {copyTargets, isInCluster, primaryTarget} from '../../core/settings/target.js'
+import {destinationsOf, isInCluster, targetsOf} from '../../core/settings/target.js'
 import {copiedPasswordNote} from '../add/repository-password.js'
 import type {InitContext} from './context.js'
 import type {InitFlags} from './flags.js'
@@ -14,18 +14,14 @@ export async function describeRepositories(
   flags: InitFlags,
 ): Promise<void> {
   const {drivers, settings} = autopilot
-  const passwords = [
-    {given: flags['password-file'], saved: settings.backup.repositoryPasswordSource},
-    {given: flags['copy-password-file'], saved: settings.copies[0]?.backup.repositoryPasswordSource},
-  ]
-  for (const {given, saved} of passwords) {
-    if (given !== undefined && saved !== undefined) command.note(copiedPasswordNote(saved))
-  }
+  const [ofRoot, ofCopy] = destinationsOf(settings).map(({backup}) => backup.repositoryPasswordSource)
+  if (flags['password-file'] && ofRoot) command.note(copiedPasswordNote(ofRoot))
+  if (flags['copy-password-file'] && ofCopy) command.note(copiedPasswordNote(ofCopy))
 
   const service = settings.services.find((candidate) => candidate.backup && !isInCluster(candidate))
   if (service === undefined || flags['skip-test']) return
 
-  for (const target of [primaryTarget(settings, service), ...copyTargets(settings, [service])]) {
+  for (const target of targetsOf(settings, service)) {
     if (target.destination.backup.repository === undefined) continue
 
     const snapshots = await drivers

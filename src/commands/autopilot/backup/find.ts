@@ -10,7 +10,6 @@ import {restoreLine} from '../../../autopilot/cli/restore-line.js'
 import {unusedFolder} from '../../../autopilot/cli/unused-folder.js'
 import type {Autopilot} from '../../../autopilot/core/autopilot.js'
 import type {ServiceSettings} from '../../../autopilot/core/settings/settings.js'
-import type {Backup} from '../../../autopilot/core/state/catalog-records.js'
 import {
   canPutBack,
   deletedFirst,
@@ -23,7 +22,7 @@ import {listFlags, textFlag} from '../../../cli/flags.js'
 import {asBytes, asTime, asYes} from '../../../cli/output/human.js'
 import {limitHeapGrowth} from '../../../cli/process/heap.js'
 import {defined} from '../../../domain/defined.js'
-import {EXIT_CODES, failure} from '../../../domain/failure.js'
+import {EXIT_CODES} from '../../../domain/failure.js'
 import {homelab, prose, sentences, type Prose} from '../../../domain/text/advice.js'
 import {counted} from '../../../domain/text/lines.js'
 import {formatDate} from '../../../domain/time/format.js'
@@ -68,8 +67,16 @@ export default class AutopilotBackupFind extends AutopilotCommand {
     let matches: Match[] = []
     let searched = 0
     const leftOut = new Map<string, LeftOutPath>()
-    const backup = flags.backup === undefined ? undefined : await this.namedBackup(autopilot, services, flags.backup)
-    for (const service of services.filter(({name}) => backup === undefined || name === backup.service)) {
+    const id = flags.backup
+    if (id !== undefined && services.length !== 1) {
+      this.fail('usage', '--backup needs one service', {
+        hint: 'Name it after the pattern. For your own snapshot, any will do',
+      })
+    }
+
+    for (const service of services) {
+      const backup =
+        id === undefined ? id : await this.unwrap(chooseBackup(autopilot, service, {id, withExternal: true}))
       this.progress.start(`search the backups of ${service.name}`)
       const onProgress = (number: number, total: number): void =>
         this.progress.update(`search the backups of ${service.name}`, (number - 1) / total, `${number} of ${total}`)
@@ -110,20 +117,6 @@ export default class AutopilotBackupFind extends AutopilotCommand {
       empty: `no name matches "${pattern}" in ${counted(searched, 'backup')}`,
       ...(first && owner && {footer: await this.nextStep(autopilot, owner, first)}),
     })
-  }
-
-  /** Returns the backup with an ID from the first service that has it. Ends the command if none does. */
-  private async namedBackup(autopilot: Autopilot, services: readonly ServiceSettings[], id: string): Promise<Backup> {
-    let failed = failure('not-found', `backup ${id} not found`, {
-      hint: prose`To list all backups: ${homelab`autopilot backup list`}`,
-    })
-    for (const service of services) {
-      const chosen = await chooseBackup(autopilot, service, {id, withExternal: true})
-      if (chosen.isOk()) return chosen.value
-      if (chosen.error.kind !== 'not-found') failed = chosen.error
-    }
-
-    return this.fail(failed)
   }
 
   /** Returns the services to search, and says which guests are left out. */

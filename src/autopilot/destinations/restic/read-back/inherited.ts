@@ -5,6 +5,7 @@
 
 import {okAsync, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
+import {ignoreFailure} from '../../../../domain/minor-failure.js'
 import {homelab, prose} from '../../../../domain/text/advice.js'
 import {formatSize} from '../../../../domain/text/size.js'
 import {dailyShare} from '../../../backup/catalog/read-back.js'
@@ -37,24 +38,22 @@ export function recordInherited(
 }
 
 /**
- * Records the size of a repository that has unread data. That is slow, and only a message needs it.
- * @param day in days since 1970, to measure once on that day. Default: only if the size is unknown.
+ * Describes the inherited data that has not been read, or returns undefined if there is none.
+ * @param hasBackups true if the service has backups here. Only then is the repository measured, once, because that is slow.
  */
-export async function measureInherited(checked: CheckedRepository, day?: number): Promise<void> {
-  const {memory} = checked
-  const {measuredDay, sizeBytes} = memory.inherited ?? {}
-  if (!memory.hasUnreadData || (day === undefined ? sizeBytes !== undefined : measuredDay === day)) return
-
-  const measured = await storedBytes(checked)
-  if (measured.isOk()) memory.setInheritedSize(measured.value, day)
-}
-
-/** Describes the inherited data that has not been read, or returns undefined if there is none. */
-export function unreadData(
-  {destination, memory, repository}: CheckedRepository,
+export async function unreadData(
+  checked: CheckedRepository,
   service: string,
-): UnreadData | undefined {
+  hasBackups: boolean,
+): Promise<UnreadData | undefined> {
+  const {destination, memory, repository} = checked
   if (!memory.hasUnreadData) return undefined
+  if (hasBackups && memory.inherited!.sizeBytes === undefined) {
+    ignoreFailure(
+      await storedBytes(checked).map((bytes) => memory.setInheritedSize(bytes)),
+      'only the message needs it',
+    )
+  }
 
   const {packCount, sizeBytes, unread} = memory.inherited!
   const percent = Math.floor(100 - (100 * unread.reduce((sum, count) => sum + count, 0)) / packCount)

@@ -443,11 +443,11 @@ describe('file backups', () => {
       expect(await isRestorable(backup)).to.equal(true)
     })
 
-    it('the hint for a wrong password names the password file, but never the address of a server', async () => {
+    it('the hint for a wrong password names no generated password that was not used, nor a server', async () => {
       const repository = lab.at('backups/restic')
       useRepository(repository, 'wrong')
       const {hint} = expectErr(await lab.list())
-      expect(hint).to.contain('the current password of the repository').and.to.contain(`${repository}.password`)
+      expect(hint).to.equal('Use the current password of the repository')
       // The address of a server may contain a password.
       useRepository(`local:${repository}`, 'wrong')
       expect(expectErr(await lab.list()).hint).to.equal('Use the current password of the repository')

@@ -1,7 +1,7 @@
 import {Args, Flags} from '@oclif/core'
 import {ok, type Result} from 'neverthrow'
 import {jobConflicts} from '../../autopilot/backup/job-settings.js'
-import {mayKeepLess, retentionLosses} from '../../autopilot/backup/retention-losses.js'
+import {frequentBackupNotes, mayKeepLess, retentionLosses} from '../../autopilot/backup/retention-losses.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {replaceSetting} from '../../autopilot/config/insert.js'
 import {existingText} from '../../autopilot/config/load.js'
@@ -140,11 +140,13 @@ export default class AutopilotSchedule extends AutopilotCommand {
     }
   }
 
-  /** Shows the backups that the new schedule expires, and ends the command unless the user agrees. */
+  /** Shows what is kept of the new schedule and which backups it expires, and ends the command unless the user agrees. */
   private async confirmLosses(changes: readonly ConfigFileChange[], yes: boolean): Promise<void> {
     const settings = await this.fileSettings()
     const target = {environment: this.environment, file: settings.file, signal: this.signal}
-    if (!mayKeepLess(settings, await this.unwrap(settingsAfter(target, changes)), this.runtime.now())) return
+    const edited = await this.unwrap(settingsAfter(target, changes))
+    for (const note of frequentBackupNotes(settings, edited, this.runtime.now())) this.note(note)
+    if (!mayKeepLess(settings, edited, this.runtime.now())) return
 
     const autopilot = await this.openWith(settings, 'read')
     const withGuests = {...target, guests: autopilot.state.guests()}

@@ -1,6 +1,7 @@
 import {Args} from '@oclif/core'
 import {backupWarnings, shortBackupId} from '../../../autopilot/backup/catalog/selection.js'
-import {isExternalBackup} from '../../../autopilot/backup/external.js'
+import {isExternalBackup, leftOutNotes, type LeftOutPath} from '../../../autopilot/backup/external.js'
+import {chooseBackup} from '../../../autopilot/backup/lookup.js'
 import {removedServices} from '../../../autopilot/backup/removed.js'
 import {warnAboutLosses} from '../../../autopilot/cli/chosen-backup.js'
 import {AutopilotCommand} from '../../../autopilot/cli/command.js'
@@ -17,7 +18,7 @@ import {
   type Match,
 } from '../../../autopilot/restore/browse/search.js'
 import {CommandError} from '../../../cli/command-error.js'
-import {listFlags} from '../../../cli/flags.js'
+import {listFlags, textFlag} from '../../../cli/flags.js'
 import {asBytes, asTime, asYes} from '../../../cli/output/human.js'
 import {limitHeapGrowth} from '../../../cli/process/heap.js'
 import {defined} from '../../../domain/defined.js'
@@ -44,7 +45,11 @@ export default class AutopilotBackupFind extends AutopilotCommand {
     service: Args.string({description: 'Service names. Default: all services with files.', ignoreStdin: true}),
   }
   static override strict = false
-  static override flags = {...limitFlag, ...listFlags}
+  static override flags = {
+    backup: textFlag('Search only this backup, or this restic snapshot of yours, whatever its paths.', 'ID'),
+    ...limitFlag,
+    ...listFlags,
+  }
 
   protected override readonly queryKind = 'list'
   protected override readonly memoryFallbackNote = 'this command continues, but is not recorded'
@@ -61,11 +66,25 @@ export default class AutopilotBackupFind extends AutopilotCommand {
     const services = await this.searchable(autopilot, [...new Set(names)])
     let matches: Match[] = []
     let searched = 0
+    const leftOut = new Map<string, LeftOutPath>()
+    const id = flags.backup
+    if (id !== undefined && services.length !== 1) {
+      this.fail('usage', '--backup needs one service', {
+        hint: 'Name it after the pattern. For your own snapshot, any will do',
+      })
+    }
+
     for (const service of services) {
+      const backup =
+        id === undefined ? id : await this.unwrap(chooseBackup(autopilot, service, {id, withExternal: true}))
       this.progress.start(`search the backups of ${service.name}`)
       const onProgress = (number: number, total: number): void =>
         this.progress.update(`search the backups of ${service.name}`, (number - 1) / total, `${number} of ${total}`)
-      const found = await this.unwrap(searchFiles(autopilot, service, pattern, {onProgress, withExternal: true}))
+      const found = await this.unwrap(
+        searchFiles(autopilot, service, pattern, {backup, onProgress, withExternal: true}),
+      )
+      for (const entry of found.leftOut) leftOut.set(entry.path, leftOut.get(entry.path) ?? entry)
+
       for (const text of [...found.gaps, ...found.warnings]) await this.warning(`${service.name}: ${text}`)
       if (found.gaps.length > 0) this.endWith(EXIT_CODES.partial)
 
@@ -74,6 +93,8 @@ export default class AutopilotBackupFind extends AutopilotCommand {
     }
 
     this.progress.stop()
+    for (const note of leftOutNotes([...leftOut.values()], pattern)) this.note(note)
+
     matches = await limited(this, deletedFirst(matches), flags.limit)
     const [first] = matches
     const owner = services.find(({name}) => name === first?.backup.service)

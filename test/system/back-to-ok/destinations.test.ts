@@ -136,6 +136,17 @@ describeAsRoot('the way back to ok: disks and repositories', () => {
     },
   })
 
+  backToOk('slow-read-back', 'the earlier data of a remote repository is read once', () => site, {
+    async cause() {
+      const settings = createRepository('old')
+      const env = {...process.env, RESTIC_PASSWORD: QUICK_PASSWORD}
+      execFileSync('restic', ['--repo', site.at('old'), '--no-cache', 'backup', site.at('photos')], {env})
+      site.configure({...settings, repository: `local:${site.at('old')}`, read_back: '10%'})
+      await backUp()
+    },
+    follow: (advice) => advice.run('autopilot backup verify'),
+  })
+
   backToOk('replica-damaged', 'the primary repository is repaired', () => site, {
     async cause() {
       site.configure(createRepository('main'))

@@ -37,4 +37,17 @@ describe('the way back to ok: the size of a guest', () => {
     },
     nextRun: () => backUpWith(100_000_000),
   })
+
+  backToOk('hold-expired', 'the next backup ends the warning', () => site, {
+    async cause() {
+      await backUpWith(1_000_000_000)
+      await backUpWith(100_000_000)
+      for (const days of [90, 1, 1, 1]) {
+        await cluster.simulator.advance(days * 86_400)
+        await backUpWith(100_000_000)
+      }
+    },
+    follow: (advice) => advice.run('autopilot backup list'),
+    nextRun: () => backUpWith(100_000_000),
+  })
 })

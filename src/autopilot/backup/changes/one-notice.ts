@@ -13,13 +13,13 @@ import {holdOf, pathOfSubject} from './wording.js'
 const LARGER_LOSS = 1.02
 
 /** A notice, and the comparison that has led to it. */
-export interface FoundNotice {
+export interface Sighting {
   readonly notice: FindingDraft
   readonly changes: Comparison
 }
 
 /** True if a reference has only found a loss again that was reported after it. */
-export function wasReported({changes, notice}: FoundNotice, reported: readonly ReportedLoss[]): boolean {
+export function wasReported({changes, notice}: Sighting, reported: readonly ReportedLoss[]): boolean {
   return reported.some((loss) => loss.at > changes.earlier.time && covers(loss, notice))
 }
 
@@ -27,13 +27,9 @@ export function wasReported({changes, notice}: FoundNotice, reported: readonly R
  * Adds a reference's notice to those of the later backups. It replaces them if it shows that the loss began earlier.
  * @param candidates the notices from the comparisons with later backups
  */
-export function withCandidate(
-  candidates: FoundNotice[],
-  added: FoundNotice,
-  context: InspectionContext,
-): FoundNotice[] {
+export function withCandidate(candidates: Sighting[], added: Sighting, context: InspectionContext): Sighting[] {
   const others = candidates.filter(({notice}) => notice.code === 'files-lost')
-  const countOf = ({notice}: FoundNotice): number => notice.loss?.files ?? 1
+  const countOf = ({notice}: Sighting): number => notice.loss?.files ?? 1
   const wider = others.find(({notice}) => covers(asLoss(notice), added.notice))
   if (wider !== undefined && countOf(added) <= countOf(wider) * LARGER_LOSS + 2) return candidates
 
@@ -60,7 +56,7 @@ export function withLaterHolds(notice: FindingDraft, later: readonly Hold[], con
 
 /** Returns the open notice of today whose loss a new one continues: it is about that folder, and holds the files. */
 export function continuedNotice(
-  candidate: FoundNotice,
+  candidate: Sighting,
   open: readonly StoredFinding[],
   context: InspectionContext,
 ): StoredFinding | undefined {
@@ -84,7 +80,7 @@ function covers({isCritical, path}: Omit<ReportedLoss, 'at'>, notice: FindingDra
   return path.startsWith('/') && isWithin(pathOf(notice), path) && (isCritical === true || !notice.isCritical)
 }
 
-function unheldLosses({changes, notice}: FoundNotice, holds: readonly Hold[], {comparisonWith}: InspectionContext) {
+function unheldLosses({changes, notice}: Sighting, holds: readonly Hold[], {comparisonWith}: InspectionContext) {
   const held = compact(holds.map((hold) => comparisonWith(hold)?.earlier))
   const path = pathOf(notice)
   return changes.losses.filter(({file}) => isWithin(file.path, path) && !held.some((backup) => contains(backup, file)))

@@ -354,6 +354,8 @@ function review(autopilot: Autopilot, target: BackupTarget, failed: Failure | un
   // The export was skipped on purpose, because guests have vanished from the cluster. That has its own warning. Do not
   // suggest a retry, which would replace the last export that includes those guests.
   if (isLostGuests(failed)) return
+  // Another process is storing the export, and reports its own result.
+  if (failed.kind === 'locked' && failed.details?.service === target.name) return
 
   const {isOverdue} = targetStatus(autopilot, target, autopilot.timing.now())
   if (

@@ -1,5 +1,5 @@
 /**
- * The daemon executes each run in a worker process, so that a share that hangs blocks only that run. They exchange JSON
+ * The daemon executes each run and scan in a worker process, so that a share that hangs blocks only that one. They exchange JSON
  * lines: the worker says `hello`, gets its `Assignment`, and sends `WorkerMessage`s. It stops when its stdin closes.
  */
 
@@ -10,10 +10,10 @@ import {killedText} from '../../domain/shell/signals.js'
 import {withTimeLimit} from '../../domain/time/time-limit.js'
 import {endProcessGroups} from '../core/programs/ending.js'
 import type {ConfigSnapshot} from '../core/settings/snapshot.js'
-import type {RunExecutor, RunOrder, RunReporter, WorkerEnd} from '../server/daemon/execute.js'
+import type {Order, RunExecutor, RunReporter, WorkerEnd} from '../server/daemon/execute.js'
 
 export interface Assignment {
-  readonly order: RunOrder
+  readonly order: Order
   readonly snapshot: ConfigSnapshot
   /** The daemon's `state_dir`. Unlike the rest of its settings, that never changes. */
   readonly stateDir?: string

@@ -159,7 +159,8 @@ export class Metrics {
     }))
     const problems = this.facts.problems().map(({event, service = '', severity}) => ({service, event, severity}))
     const problemGroups = Map.groupBy(problems, (labels) => JSON.stringify(labels))
-    const runs = runHistory(this.autopilot.state, ALL)
+    // Old rounds of snapshots are deleted, which would make the counts fall.
+    const runs = runHistory(this.autopilot.state, ALL).filter(({kind}) => kind !== 'snapshots')
     const waiting = this.autopilot.part(Outbox).waiting()
     return {
       service_up: services.map(({health, labels}) => [

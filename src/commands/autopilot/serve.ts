@@ -111,6 +111,7 @@ export default class AutopilotServe extends CredentialCommand {
             clusterContext: () => this.clusterContext(autopilot.settings),
           }),
           reloadSettings: async () => (watch.hasChanged() ? daemon.reload() : undefined),
+          listBackups: () => daemon.listBackups(this.signal),
           readLog: () => recentEntries(folder),
           onError: (error) => log(`dashboard: ${error.stack ?? error.message}`),
           assets: dashboardAssets(this.config.root),

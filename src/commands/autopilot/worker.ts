@@ -4,6 +4,7 @@ import type {Assignment, WorkerMessage} from '../../autopilot/cli/workers.js'
 import {loadSnapshot} from '../../autopilot/config/load.js'
 import type {Autopilot} from '../../autopilot/core/autopilot.js'
 import type {ProcessGroupListener} from '../../autopilot/core/programs/program.js'
+import {performChore} from '../../autopilot/server/daemon/chores.js'
 import {executeRun} from '../../autopilot/server/daemon/execute.js'
 import {CommandError} from '../../cli/command-error.js'
 import {receiver} from '../../cli/process/detached.js'
@@ -47,11 +48,13 @@ export default class AutopilotWorker extends AutopilotCommand {
       this.interruption.stop('terminated')
     })
     this.#send({type: 'begun'})
-    await executeRun(autopilot, assignment.order, this.signal, {
-      log: (text) => this.#send({type: 'log', text}),
-      // If the database has failed during the run, the daemon cannot see its alerts.
-      deliver: async () => (autopilot.state.isTemporary ? this.deliver(autopilot) : this.#send({type: 'alerts'})),
-    })
+    const {order} = assignment
+    const log = (text: string): void => this.#send({type: 'log', text})
+    // If the database has failed during the run, the daemon cannot see its alerts.
+    const deliver = async () => (autopilot.state.isTemporary ? this.deliver(autopilot) : this.#send({type: 'alerts'}))
+    await ('run' in order
+      ? executeRun(autopilot, order, this.signal, {log, deliver})
+      : performChore(autopilot, order, log))
     hasEnded = true
     this.#send({type: 'ended'})
     return this.present({}, {text: ''})

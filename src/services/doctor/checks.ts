@@ -203,7 +203,7 @@ export const CHECKS = {
   snapshots: (facts) =>
     ResultAsync.combine([facts.guests(), facts.resources()] as const).andThen(([guests, {guests: all}]) =>
       facts
-        .ofEach(guests, (guest) => facts.pve.service(SnapshotService).of(guest), guestNameOrId)
+        .ofEach(guests, (guest) => facts.pve.service(SnapshotService).settled(guest), guestNameOrId)
         .map((found) =>
           evaluateResults('snapshots', found, (sets) => snapshotFindings(sets, all, facts.pve.serverClock.now())),
         ),

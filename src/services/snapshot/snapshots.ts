@@ -47,6 +47,22 @@ export class SnapshotService extends Service {
     return followingMigration(this.cluster, listed, (guest) => this.snapshots.list(guest).map((set) => ({guest, set})))
   }
 
+  /** Like `of`, but leaves out the snapshots that a task is creating or deleting. The others were left incomplete. */
+  settled(listed: Guest): ResultAsync<GuestSnapshots, Failure> {
+    return this.steps(async function* () {
+      const first = yield* this.of(listed)
+      const suspects = first.set.snapshots.filter(({snapState}) => snapState !== undefined).map(({name}) => name)
+      if (suspects.length === 0) return ok(first)
+
+      // A task that has ended before this request has also finished its snapshot, which the second list shows.
+      const {lock} = yield* this.guests.current(first.guest)
+      const {guest, set} = yield* this.of(first.guest)
+      const isLeft = (name: string): boolean => lock === undefined && suspects.includes(name)
+      const snapshots = set.snapshots.filter(({name, snapState}) => snapState === undefined || isLeft(name))
+      return ok({guest, set: {...set, snapshots}})
+    })
+  }
+
   /** Reads the snapshots of several guests, a few at a time on each node. The results have the order of the guests. */
   ofMany(guests: readonly Guest[], signal?: AbortSignal): Promise<TargetResult<GuestSnapshots>[]> {
     const limit = new NodeLimit()

@@ -74,6 +74,22 @@ function savedConfig(config: GuestConfig): GuestConfig {
   return Object.fromEntries(Object.entries(config).filter(([key]) => !NOT_SAVED.test(key) && key !== 'parent'))
 }
 
+/** Locks a guest for a new snapshot, which is listed as incomplete until `addSnapshot` replaces it. */
+export function prepareSnapshot(
+  guest: GuestRecord,
+  name: string,
+  facts: {readonly snaptime: number; readonly description?: string},
+): Pick<GuestRecord, 'config' | 'snapshots'> {
+  const snapshot = {...facts, config: savedConfig(guest.config), snapstate: 'prepare'}
+  return {snapshots: {...guest.snapshots, [name]: snapshot}, config: withOptions(guest.config, {lock: 'snapshot'})}
+}
+
+/** Removes the incomplete snapshot of a task that has failed. */
+export function discardSnapshot(world: World, vmid: number, name: string): void {
+  const {[name]: prepared, ...snapshots} = world.store.of('guests').get(vmid)?.snapshots ?? {}
+  if (prepared?.snapstate === 'prepare') world.store.of('guests').update(vmid, {snapshots})
+}
+
 /** Adds a snapshot to a guest; it becomes the parent of the next one. */
 export function addSnapshot(
   guest: GuestRecord,

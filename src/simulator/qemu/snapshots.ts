@@ -8,6 +8,8 @@ import {
   checkNewSnapshot,
   checkRollback,
   checkSnapshotName,
+  discardSnapshot,
+  prepareSnapshot,
   removeSnapshot,
   rolledBack,
   snapshotOf,
@@ -68,7 +70,8 @@ export function createSnapshot(call: Call): string {
       checkNewSnapshot(guest, name, () => hasFeature(world, guest, 'snapshot'))
       if (withState && guest.run) state = allocateState(world, guest, name, task)
 
-      updateVm(world, guest, {config: withOptions(guest.config, {lock: 'snapshot'})}, task.upid)
+      const facts = {snaptime: world.clock.now(), ...(description && {description})}
+      updateVm(world, guest, prepareSnapshot(guest, name, facts), task.upid)
     })
     try {
       const guest = loadVm(world, node, vmid)
@@ -93,7 +96,8 @@ export function createSnapshot(call: Call): string {
     } catch (error) {
       if (state) freeVolume(world, volumeKey(state))
 
-      unlock(world, node, vmid, 'snapshot')
+      if (unlock(world, node, vmid, 'snapshot') === undefined) discardSnapshot(world, vmid, name)
+
       throw error
     }
   })

@@ -1,17 +1,23 @@
 import {expect} from 'chai'
-import {ok} from 'neverthrow'
+import {ok, okAsync} from 'neverthrow'
+import sinon from 'sinon'
 import {parse} from 'yaml'
+import {runHistory} from '../../../src/autopilot/core/runs/history.js'
 import {ALL_NODES} from '../../../src/autopilot/core/settings/monitored.js'
 import type {SnapshotSeries} from '../../../src/autopilot/core/settings/series.js'
 import {closeUnconfigured} from '../../../src/autopilot/monitoring/departures.js'
 import {GuestUpdates, type GuestUpdateSettings} from '../../../src/autopilot/platforms/proxmox/updates.js'
-import {DaemonRuns} from '../../../src/autopilot/server/daemon/runs.js'
+import {DaemonRuns, type Work} from '../../../src/autopilot/server/daemon/runs.js'
 import {apiGrants} from '../../../src/autopilot/setup/deploy/grants.js'
 import {readNeeds} from '../../../src/autopilot/setup/deploy/read-needs.js'
 import type {BaseCommand} from '../../../src/cli/base-command.js'
 import {offerSeriesDeletion} from '../../../src/cli/guest/series-offer.js'
 import {PLACEMENT_POLICY} from '../../../src/domain/placement/reach.js'
+import {AccessRepository} from '../../../src/repositories/access/access.js'
+import {GuestService} from '../../../src/services/lookup/guests.js'
 import {heldBySeries} from '../../../src/services/migration/held-by-series.js'
+import {SnapshotService} from '../../../src/services/snapshot/snapshots.js'
+import {prepareSnapshot} from '../../../src/simulator/guest/snapshots.js'
 import {DEFAULTS} from '../../helpers/autopilot/autopilot-settings.js'
 import {memoryDatabase} from '../../helpers/autopilot/memory-database.js'
 import {StubAutopilot} from '../../helpers/autopilot/stub-autopilot.js'
@@ -30,6 +36,7 @@ describe('series of snapshots', () => {
   let runs: DaemonRuns
   let series: SnapshotSeries[]
   let onSleep: (ms: number) => void
+  let log: string[]
 
   const now = (): number => Math.floor(homelab.cluster.simulator.world.clock.nowMs())
   const advance = (ms: number) => homelab.cluster.simulator.advance(ms / 1000)
@@ -56,18 +63,29 @@ describe('series of snapshots', () => {
       timing,
       connect: async () => ok(pveFor(homelab.cluster, timing)),
     })
-    runs = new DaemonRuns(autopilot, () => {})
+    log = []
+    runs = new DaemonRuns(autopilot, (line) => log.push(line))
     await runDue()
   }
 
+  const perform = (all: readonly Work[]) => Promise.all(all.map(({work}) => work(autopilot.signal)))
+  const startDue = () =>
+    perform(runs.jobs.filter(({name}) => name.startsWith('snapshots')).flatMap((job) => runs.due(job)))
+  const openRounds = (isStart = false) => runs.unfinished(isStart).filter(({name}) => name === 'snapshots')
+  const nextHour = () => advance(HOUR_MS - (now() % HOUR_MS) + 1000)
+
+  /** Starts the rounds that are due, and retries them as the daemon does. */
   async function runDue(): Promise<void> {
-    const due = runs.jobs.filter(({name}) => name.startsWith('snapshots')).flatMap((job) => runs.due(job))
-    await Promise.all(due.map(({work}) => work(autopilot.signal)))
+    await startDue()
+    while (openRounds().length > 0) {
+      await timing.sleep(5 * 60_000)
+      await perform(openRounds())
+    }
   }
 
   async function hours(count: number): Promise<void> {
     for (let hour = 0; hour < count; hour++) {
-      await advance(HOUR_MS - (now() % HOUR_MS) + 1000)
+      await nextHour()
       await runDue()
     }
   }
@@ -109,6 +127,7 @@ describe('series of snapshots', () => {
 
   it('locked guests are one warning after two misses, which ends with the next snapshots', async () => {
     await open('thin', {guests: ['db', 'web', 'dns']})
+    await homelab.json('lxc start dns')
     for (const vmid of [WEB, DB]) configure(vmid, {lock: 'migrate'})
 
     await hours(1)
@@ -124,18 +143,94 @@ describe('series of snapshots', () => {
     expect(warnings()).to.deep.equal([])
   })
 
-  it('a nearly full pool gets no snapshot and loses none, and its warning ends with the series', async () => {
-    await open('thin', {})
-    await hours(2)
+  it('a nearly full pool gets no snapshot, and loses the overdue ones but never the newest', async () => {
+    await open('thin', {keep: 3})
+    await hours(3)
     const before = names(DB)
     await homelab.cluster.simulator.faults.add({kind: 'storage-full', storage: 'thin', freeBytes: 10 * 2 ** 30})
-    await hours(2)
-    expect(names(DB)).to.deep.equal(before)
+    await hours(1)
+    expect(names(DB)).to.deep.equal(before.slice(1))
+    expect(log).to.include(`snapshots hourly: deleted the overdue ${before[0]} of db`)
+
+    await hours(4)
+    expect(names(DB)).to.deep.equal(before.slice(2))
     expect(warnings()[0]).to.contain('db: storage thin on pve1 is 95% full')
 
     series.length = 0
     closeUnconfigured(autopilot)
     expect(warnings()).to.deep.equal([])
+  })
+
+  for (const [type, name, vmid] of [
+    ['vm', 'db', DB],
+    ['lxc', 'dns', DNS],
+  ] as const) {
+    it(`a stopped ${type} gets one more snapshot, and the next only after it has run again`, async () => {
+      await open('thin', {guests: [name], keep: 3})
+      await homelab.json(`${type} start ${name}`)
+      await hours(2)
+      await homelab.json(`${type} stop ${name} --yes`)
+      await hours(1)
+      const kept = names(vmid)
+      await hours(3)
+      expect([kept.length, names(vmid), warnings()]).to.deep.equal([3, kept, []])
+
+      await homelab.json(`${type} start ${name}`)
+      await homelab.json(`${type} stop ${name} --yes`)
+      await hours(3)
+      expect(names(vmid).filter((own) => !kept.includes(own))).to.have.length(1)
+    })
+  }
+
+  it('a stopped guest gets a snapshot if its tasks cannot be read', async () => {
+    await open('thin', {keep: 9})
+    await homelab.json('vm stop db --yes')
+    await hours(2)
+    const permissions = sinon.stub(AccessRepository.prototype, 'permissions').returns(okAsync({}))
+    await hours(1).finally(() => permissions.restore())
+    expect(countOf(DB)).to.equal(2)
+  })
+
+  it('a new daemon finishes the round of the old one, and takes no snapshot twice', async () => {
+    await open('thin', {guests: ['db', 'web'], keep: 9})
+    configure(WEB, {lock: 'backup'})
+    await nextHour()
+    await startDue()
+    const [round] = runHistory(autopilot.state, 20)
+    expect(round).to.include({kind: 'snapshots', outcome: 'open'})
+
+    // The old daemon was killed before it could record the snapshot of db.
+    autopilot.state.setProgress(round!.run, 'series hourly', {rotations: []})
+    configure(WEB, {lock: undefined})
+    runs = new DaemonRuns(autopilot, () => {})
+    await advance(60_000)
+    await perform(openRounds(true))
+    expect([countOf(DB), countOf(WEB)]).to.deep.equal([1, 1])
+    expect(runHistory(autopilot.state, 20)).to.deep.equal([{...round, outcome: 'ok', ok: 1, open: 0}])
+  })
+
+  it('the list of runs keeps only the last round of a series, and its last failed one', async () => {
+    await open('thin', {})
+    autopilot.state.addRun('backup-1', 'backup', [])
+    configure(DB, {lock: 'migrate'})
+    await hours(2)
+    configure(DB, {lock: undefined})
+    await hours(3)
+    const listed = runHistory(autopilot.state, 20).map(({kind, outcome}) => `${kind} ${outcome}`)
+    expect(listed).to.deep.equal(['snapshots ok', 'snapshots failed', 'backup ok'])
+  })
+
+  it('doctor reports an incomplete snapshot only if no task is taking it', async () => {
+    await open('thin')
+    const pve = pveFor(homelab.cluster, timing)
+    const db = expectOk(await pve.service(GuestService).find('qemu', 'db'))
+    const incomplete = async (read: 'of' | 'settled') =>
+      expectOk(await pve.service(SnapshotService)[read](db)).set.snapshots.filter(({snapState}) => snapState).length
+
+    guests().update(DB, prepareSnapshot(guests().get(DB)!, 'new', {snaptime: 1}))
+    expect([await incomplete('of'), await incomplete('settled')]).to.deep.equal([1, 0])
+    configure(DB, {lock: undefined})
+    expect(await incomplete('settled')).to.equal(1)
   })
 
   it('a series waits for a backup that is due with it, and skips updates and node upgrades', async () => {
@@ -228,7 +323,10 @@ describe('series of snapshots', () => {
 
   it('migrate names the series, and deletes its snapshots only if told to, and if that is enough', async () => {
     await open('thin', {guests: ['web']})
-    await hours(2)
+    await hours(1)
+    for (const verb of ['start web', 'stop web --yes']) await homelab.json(`vm ${verb}`)
+
+    await hours(1)
     for (const target of ['--to pve2', '']) {
       const {stderr} = await homelab.run(`vm migrate web ${target} --yes`.replace('  ', ' '), {exitCode: 8})
       expect(stderr).to.contain('2 snapshots of the series hourly').and.contain('--delete-series')

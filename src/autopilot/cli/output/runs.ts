@@ -21,6 +21,8 @@ import {changedLineText} from '../../core/settings/tag-change.js'
 import {hasOnlyImages, type AvailableUpdate, type RollbackPoint, updatesText} from '../../core/settings/update.js'
 import type {RestoredFiles} from '../../platforms/files/restore-files.js'
 import type {PowerResult} from '../../platforms/power.js'
+import type {RoundResult} from '../../platforms/proxmox/series/rounds.js'
+import {rotationText} from '../../platforms/proxmox/series/take.js'
 import {testOutcome, type RestoreTestResult, type TestPreview} from '../../restore/restore-tests/test-restore.js'
 import {isInstallable} from '../../updates/found.js'
 import {upgradedText, type UpgradedNode} from '../../updates/nodes/runs.js'
@@ -82,6 +84,12 @@ export const ROLLBACKS: RunTexts<Rollback, WithCreatedAt<Rollback>> = {
   done: ({notes = [], restored, service, time, wayBack: rollbackPointId}) =>
     joinProse([`${service}: ${rolledBackText(rollbackPointId, asTime(time))}`, restored?.summary, ...notes], '\n'),
   nothing: 'nothing to roll back',
+}
+
+export const ROUNDS: RunTexts<RoundResult> = {
+  title: 'take snapshots',
+  done: ({rotations}) => rotations.map((rotation) => rotationText(rotation)).join('\n'),
+  nothing: 'no snapshots to take',
 }
 
 const changed = ({service, status}: PowerResult): string => `${service}: ${status}`

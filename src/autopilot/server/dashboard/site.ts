@@ -15,6 +15,8 @@ export interface Site {
   readonly actions: Readonly<Record<string, Action>>
   /** Reloads the config file if it has changed. Absent if the dashboard runs with fixed settings. */
   readonly reloadSettings?: () => Promise<void>
+  /** Scans the primary destinations outside this thread. If absent, the dashboard scans them itself. */
+  readonly listBackups?: () => Promise<void>
   /** Returns the end of the daemon's log, oldest first. Absent if there is no log. */
   readonly readLog?: () => Result<readonly LogEntry[], Failure>
   /** Receives internal errors. Error pages never show their details. */

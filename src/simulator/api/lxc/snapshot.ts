@@ -7,6 +7,8 @@ import {
   checkNewSnapshot,
   checkRollback,
   checkSnapshotName,
+  discardSnapshot,
+  prepareSnapshot,
   removeSnapshot,
   rolledBack,
   snapshotConfig,
@@ -43,13 +45,14 @@ export const lxcSnapshotRoutes: Routes = {
         const guest = loadGuest(world, 'lxc', node, vmid)
         checkNewSnapshot(guest, name, () => hasFeature(world, guest, 'snapshot'))
         checkWritable(world, 'lxc', node, vmid, task.upid)
-        setOptions(world, vmid, {lock: 'snapshot'})
+        const facts = {snaptime: world.clock.now(), ...(description !== undefined && {description})}
+        world.store.of('guests').update(vmid, prepareSnapshot(guest, name, facts))
         try {
           await task.sleep(SNAPSHOT_SECONDS)
-          const facts = {snaptime: world.clock.now(), ...(description !== undefined && {description})}
           world.store.of('guests').update(vmid, addSnapshot(loadGuest(world, 'lxc', node, vmid), name, facts))
           saveStamps(world, guest, name)
         } catch (error) {
+          discardSnapshot(world, vmid, name)
           setOptions(world, vmid, {lock: undefined})
           throw error
         }

@@ -51,19 +51,24 @@ export function recordRound({ledger, state, timing}: Autopilot, series: string, 
   })
 }
 
-function reportOf(subject: Subject, behind: readonly Miss[]): Report {
-  const reasons = [...Map.groupBy(behind, ({failure}) => failure.message)].map(([message, misses]) => {
+/** Names the guests with the reason why each was missed. */
+export function missesText(all: readonly Miss[]): string {
+  const reasons = [...Map.groupBy(all, ({failure}) => failure.message)].map(([message, misses]) => {
     const guests = misses.map(({guest}) => guest).filter((guest) => guest !== '')
     const namesItself = guests.every((guest) => message.startsWith(`${guest} (`))
     return namesItself ? message : `${shortList(guests, MAX_NAMES)}: ${message}`
   })
+  return shortList(reasons, MAX_NAMES)
+}
+
+function reportOf(subject: Subject, behind: readonly Miss[]): Report {
   const failures = behind.map(({failure}) => failure)
   const causes = compact(failures.map((failure) => outageOf(failure)))
   return {
     subject,
     code: 'cluster_problem',
     title: 'behind schedule',
-    text: `the series is behind schedule: ${shortList(reasons, MAX_NAMES)}`,
+    text: `the series is behind schedule: ${missesText(behind)}`,
     nextStep: stepFor(failures),
     ...(causes.length === failures.length && {causes}),
   }

@@ -1,8 +1,10 @@
-import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
-import {fail, type Failure} from '../../../../domain/failure.js'
-import {findGuestsByName, type Guest} from '../../../../domain/guest.js'
-import {expiredInSeries, seriesSnapshot} from '../../../../domain/snapshot/series.js'
+import {err, ok, okAsync, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {fail, failure, hasReason, type Failure} from '../../../../domain/failure.js'
+import {findGuestsByName, guestNameOrId, type Guest} from '../../../../domain/guest.js'
+import {expiredInSeries, overdueInSeries, seriesSnapshot, takenBetween} from '../../../../domain/snapshot/series.js'
+import type {Snapshot} from '../../../../domain/snapshot/snapshot.js'
 import {clockOf} from '../../../../domain/time/zone.js'
+import {GuestRepository} from '../../../../repositories/guest/guests.js'
 import type {Pve} from '../../../../repositories/pve.js'
 import {SnapshotCreateService} from '../../../../services/snapshot/create.js'
 import {SnapshotDeleteService} from '../../../../services/snapshot/delete.js'
@@ -14,13 +16,34 @@ import {guestSelector} from '../../../core/settings/settings.js'
 import {isInCluster} from '../../../core/settings/target.js'
 import {SERIES_RUN} from '../../../core/state/state.js'
 import {checkNoBackupAhead, checkPoolSpace} from './obstacles.js'
+import {isUnchanged, STOPPED, stoppedKey} from './unchanged.js'
 
 const TIMEOUT_MS = 30 * 60_000
 
-/** The snapshot that a series has taken of a guest, and those that it has deleted afterwards. */
-interface Rotation {
-  readonly taken: string
+/** What a round has done with one guest. */
+export interface Rotation {
+  readonly guest: string
+  readonly vmid: number
+  /** The new snapshot. Absent if the guest has not run since its last one. */
+  readonly taken?: string
   readonly deleted: readonly string[]
+}
+
+interface GuestTurn {
+  readonly autopilot: Autopilot
+  readonly pve: Pve
+  readonly guest: Guest
+  readonly series: SnapshotSeries
+  /** When the round began, in ms since 1970. */
+  readonly startedAt: number
+  /** Called with the result, also if overdue snapshots were deleted without a new one. */
+  readonly report: (rotation: Rotation) => void
+}
+
+export function rotationText({deleted, guest, taken}: Rotation): string {
+  const names = deleted.join(', ')
+  if (taken !== undefined) return `took ${taken} of ${guest}${names === '' ? '' : `, deleted ${names}`}`
+  return names === '' ? `${guest} has not run since its last snapshot` : `deleted the overdue ${names} of ${guest}`
 }
 
 /** Plans the next snapshot of a series. Its name has the time in UTC, in which no hour repeats. */
@@ -31,53 +54,82 @@ export function planSeriesSnapshot(pve: Pve, guest: Guest, series: SnapshotSerie
 
 /**
  * Takes a snapshot of a guest, and then deletes the oldest ones of the series. Fails with `locked` while other work
- * uses the guest, or is about to.
+ * uses the guest, or is about to. On a nearly full storage, it only deletes overdue ones, and fails with `no-capacity`.
  */
-export async function rotateSnapshots(
-  autopilot: Autopilot,
-  pve: Pve,
-  guest: Guest,
-  series: SnapshotSeries,
-): Promise<Result<Rotation, Failure>> {
-  const {installation, settings, state, timing} = autopilot
-  const services = servicesOf(autopilot, guest)
-  const waitOptions = () => installation.waitOptions(TIMEOUT_MS)
-  const rotate = (): ResultAsync<Rotation, Failure> =>
-    safeTry(async function* () {
-      if (guest.status === 'unknown') {
-        return fail('node-offline', `node ${guest.node} is offline`, {details: {node: guest.node}})
-      }
-
-      yield* checkIdle(autopilot, services)
-      yield* checkNoBackupAhead(pve, guest, settings.timeZone)
-      const plan = yield* planSeriesSnapshot(pve, guest, series, timing.now())
-      yield* checkPoolSpace(pve, guest)
-
-      // A run that starts now is retried, instead of failing on the guest's lock.
-      yield* checkIdle(autopilot, services)
-      for (const service of services) yield* state.lock(SERIES_RUN, service)
-
-      const {snapshot: taken} = yield* plan.apply(waitOptions())
-      const {snapshots} = yield* listSnapshots(pve, guest)
-      const expired = expiredInSeries(snapshots, taken, series.keep).map(({name}) => name)
-      if (expired.length === 0) return ok({taken, deleted: []})
-
-      return pve
-        .service(SnapshotDeleteService)
-        .plan(guest, expired, {force: false, whenMissing: 'ignore'})
-        .andThen((deletion) => deletion.apply(waitOptions()))
-        .map(({deleted}) => ({taken, deleted}))
-        .mapErr(({hint: _, message}): Failure => {
-          // Not `locked`, because a retry would take a second snapshot.
-          return {kind: 'task-failed', message: `cannot delete its oldest snapshot: ${message}`}
-        })
-    })
-
-  try {
-    return await rotate()
-  } finally {
-    for (const service of services) state.unlock(SERIES_RUN, service)
+export async function rotateSnapshots(turn: GuestTurn): Promise<Result<Rotation, Failure>> {
+  const {autopilot, guest} = turn
+  if (guest.status === 'unknown') {
+    return fail('node-offline', `node ${guest.node} is offline`, {details: {node: guest.node}})
   }
+
+  const services = servicesOf(autopilot, guest)
+  try {
+    return await rotate(turn, services).andTee(turn.report)
+  } finally {
+    for (const service of services) autopilot.state.unlock(SERIES_RUN, service)
+  }
+}
+
+function rotate(turn: GuestTurn, services: readonly string[]): ResultAsync<Rotation, Failure> {
+  const {autopilot, guest, pve, report, series, startedAt} = turn
+  const {installation, settings, state, timing} = autopilot
+  const named = {guest: guestNameOrId(guest), vmid: guest.vmid}
+  const status = () => pve.repository(GuestRepository).status(guest).unwrapOr('unknown')
+  const key = stoppedKey(series.name, guest)
+  return safeTry(async function* () {
+    const until = pve.serverClock.now()
+    const set = yield* listSnapshots(pve, guest)
+    // An attempt that was interrupted, or lost its reply, may have taken the snapshot of this round.
+    let taken = takenBetween(set.snapshots, series.name, startedAt, timing.now())
+    const stopped = STOPPED.get(state, key)
+    if (taken === undefined && stopped !== undefined && (await isUnchanged(pve, guest, set, stopped))) {
+      STOPPED.set(state, key, {...stopped, until})
+      return ok({...named, deleted: []})
+    }
+
+    STOPPED.delete(state, key)
+    yield* checkIdle(autopilot, services)
+    yield* checkNoBackupAhead(pve, guest, settings.timeZone)
+    const plan = taken === undefined ? yield* planSeriesSnapshot(pve, guest, series, timing.now()) : undefined
+    const space = plan === undefined ? ok() : await checkPoolSpace(pve, guest)
+    if (space.isErr() && !hasReason(space.error, ['storage-full'])) return err(space.error)
+
+    // A run that starts now is retried, instead of failing on the guest's lock.
+    yield* checkIdle(autopilot, services)
+    for (const service of services) yield* state.lock(SERIES_RUN, service)
+
+    if (space.isErr()) {
+      // Old snapshots hold on to every block that the guest overwrites, until the pool stops all of its guests.
+      const deleted = yield* deleteSnapshots(
+        turn,
+        overdueInSeries(set.snapshots, series, timing.now(), settings.timeZone),
+      )
+      if (deleted.length > 0) report({...named, deleted})
+      return err({...space.error, message: `${space.error.message}, so the series only deletes overdue snapshots`})
+    }
+
+    taken ??= (yield* plan!.apply(installation.waitOptions(TIMEOUT_MS))).snapshot
+    const wasStopped = plan !== undefined && !set.running && (await status()) === 'stopped'
+    if (wasStopped) STOPPED.set(state, key, {snapshot: taken, node: guest.node, until})
+
+    const {snapshots} = yield* listSnapshots(pve, guest)
+    return ok({...named, taken, deleted: yield* deleteSnapshots(turn, expiredInSeries(snapshots, taken, series.keep))})
+  })
+}
+
+function deleteSnapshots(
+  {autopilot, guest, pve}: GuestTurn,
+  snapshots: readonly Snapshot[],
+): ResultAsync<readonly string[], Failure> {
+  if (snapshots.length === 0) return okAsync([])
+
+  const names = snapshots.map(({name}) => name)
+  return pve
+    .service(SnapshotDeleteService)
+    .plan(guest, names, {force: false, whenMissing: 'ignore'})
+    .andThen((deletion) => deletion.apply(autopilot.installation.waitOptions(TIMEOUT_MS)))
+    .map(({deleted}) => deleted)
+    .mapErr(({kind, message}) => failure(kind, `cannot delete its oldest snapshot: ${message}`))
 }
 
 function servicesOf({settings}: Autopilot, guest: Guest): string[] {

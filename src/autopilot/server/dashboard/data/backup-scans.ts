@@ -13,6 +13,7 @@ export class BackupScans {
   constructor(
     private readonly autopilot: Autopilot,
     private readonly onError: (error: Error) => void,
+    private readonly list = () => refreshTargets(autopilot.fresh(), primaryTargets(autopilot.settings), 0),
   ) {}
 
   /**
@@ -20,11 +21,11 @@ export class BackupScans {
    * listing to finish.
    */
   async refresh(maxWaitMs: number): Promise<void> {
-    const {settings, timing} = this.autopilot
+    const {timing} = this.autopilot
     const age = (): number => Math.abs(timing.now() - this.startedAt)
     if (this.running === undefined && age() >= MIN_INTERVAL_MS) {
       this.startedAt = timing.now()
-      this.running = refreshTargets(this.autopilot.fresh(), primaryTargets(settings), 0)
+      this.running = this.list()
         .then(() => auditIfDue(this.autopilot))
         .catch(this.onError)
         .finally(() => (this.running = undefined))

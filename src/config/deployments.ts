@@ -31,6 +31,8 @@ export interface DeploymentRecord {
   }
   /** When `deploy --adopt` took the container over, in ms since 1970. */
   readonly adoptedAt?: number
+  /** Set if the deployed program itself warns about secrets on the container's root disk. */
+  readonly checksSecrets?: true
 }
 
 /**

@@ -2,6 +2,8 @@ import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
+import {SECRETS_VOLUME} from '../../src/autopilot/platforms/proxmox/secrets-volume.js'
+import type {TestCluster} from '../helpers/proxmox/cluster.js'
 
 /** A folder that acts as a container: this machine's files with private changes on top. Needs root. */
 export interface ContainerFolder {
@@ -12,7 +14,16 @@ export interface ContainerFolder {
   commands(): readonly string[]
   /** Makes the nth call of `pct` kill the process that started ssh. */
   killAt(call: number): void
-  /** Saves the home folder, as vzdump saves the root disk. The result stops the autopilot, and puts that copy back. */
+  /** Mounts an empty volume for secrets as soon as a guest of this cluster gets one, as a node does. */
+  follow(cluster: TestCluster): void
+  /** Runs a shell script in the container, and returns its output. */
+  shell(script: string): string
+  /** Puts the files of the volume for secrets on the root disk, and removes the volume. */
+  dissolveVolume(): void
+  /**
+   * Saves the home folder without that volume, as vzdump saves the root disk. The result stops the autopilot, puts that
+   * copy back, and empties the volume.
+   */
   backUp(): () => void
   /** Removes everything that was installed. */
   empty(): void
@@ -73,7 +84,16 @@ export function containerFolder(env: Readonly<Record<string, string>> = {}): Con
   const own = ['root', 'mnt'].map((name) => path.join(root, name))
   for (const ownFolder of own) mount('-t', 'tmpfs', 'tmpfs', ownFolder)
 
+  const volume = path.join(root, SECRETS_VOLUME)
+  const isMounted = (): boolean => fs.readFileSync('/proc/mounts', 'utf8').includes(` ${volume} `)
+  const unmount = (): void => void (isMounted() && execFileSync('umount', ['-l', volume]))
+  const attach = (): void => {
+    fs.mkdirSync(volume, {recursive: true})
+    if (!isMounted()) mount('-t', 'tmpfs', '-o', 'mode=755', 'tmpfs', volume)
+  }
+
   const empty = (): void => {
+    unmount()
     const files = own.flatMap((ownFolder) => fs.readdirSync(ownFolder).map((name) => path.join(ownFolder, name)))
     for (const file of [...files, path.join(root, 'usr/local/bin/homelab')]) {
       fs.rmSync(file, {recursive: true, force: true})
@@ -93,6 +113,23 @@ exec env -i ${variables.join(' ')} PATH="$PATH" chroot ${root} "$@"`,
   return {
     programs,
     empty,
+    follow({simulator}) {
+      simulator.world.store.beforeChange('guests', (_vmid, _before, after) => {
+        if (
+          Object.values(after?.config ?? {})
+            .join()
+            .includes(`mp=${SECRETS_VOLUME}`)
+        )
+          attach()
+      })
+    },
+    shell: (script) => execFileSync('chroot', [root, 'sh', '-ec', script], {encoding: 'utf8'}).trim(),
+    dissolveVolume() {
+      const copy = path.join(folder, 'volume')
+      execFileSync('cp', ['-aT', volume, copy])
+      unmount()
+      execFileSync('cp', ['-aT', copy, volume])
+    },
     read: (file) => fs.readFileSync(path.join(root, file), 'utf8'),
     commands: () =>
       fs
@@ -102,11 +139,15 @@ exec env -i ${variables.join(' ')} PATH="$PATH" chroot ${root} "$@"`,
         .map((line) => line.replace(/^.*? \/bin\/sh -c /s, '')),
     backUp() {
       const [home, copy] = [path.join(root, 'root'), path.join(folder, 'vzdump')]
-      execFileSync('cp', ['-aT', home, copy])
+      const hasVolume = isMounted()
+      fs.rmSync(copy, {recursive: true, force: true})
+      execFileSync('cp', ['-axT', home, copy])
       return () => {
         execFileSync('chroot', [root, 'systemctl', 'stop'])
+        unmount()
         execFileSync('find', [home, '-mindepth', '1', '-delete'])
         execFileSync('cp', ['-aT', copy, home])
+        if (hasVolume) attach()
       }
     },
     killAt(call) {
@@ -115,6 +156,7 @@ exec env -i ${variables.join(' ')} PATH="$PATH" chroot ${root} "$@"`,
     },
     remove() {
       execFileSync('chroot', [root, 'systemctl', 'stop'])
+      unmount()
       for (const name of ['root/proc', 'root/root', 'root/mnt', 'root', '']) {
         execFileSync('umount', ['-l', path.join(folder, 'disk', name)])
       }

@@ -169,7 +169,8 @@ describeAsRoot('the disasters of the reference home', function () {
     )
     await home.homelab(`${restore} --yes`)
     // The deployment reports that the project is missing.
-    await home.homelab(`${adopt} --yes`, 9)
+    home.write('laptop/kit.yaml', kit)
+    await home.homelab(`${adopt!.replace('kit.yaml', at('laptop/kit.yaml'))} --yes`, 9)
     await home.homelab('homelab autopilot backup run _cluster')
     await home.homelab(`${settings} --yes`)
     await home.homelab(`${recover} --yes`)

@@ -39,6 +39,7 @@ export class ReferenceHome {
     const {container, docker} = this
     await docker.start()
     this.cluster = await startCluster()
+    container.follow(this.cluster)
     this.#port = await freePort()
     this.#setUpLaptop()
     await this.installHost()
@@ -84,6 +85,7 @@ export class ReferenceHome {
       'StrictModes no',
       'UsePAM no',
       'PidFile none',
+      'Subsystem sftp internal-sftp',
     ]
     this.write('host/etc/ssh/sshd_config', `${config.join('\n')}\n`)
     docker.run('ssh-keygen', '-q', '-t', 'ed25519', '-N', '', '-f', docker.at('host/etc/ssh/ssh_host_ed25519_key'))

@@ -91,6 +91,7 @@ describe('the standalone binary', () => {
   it('deploy installs the autopilot in a container despite interruptions, and --remove removes it', async () => {
     const container = containerFolder()
     const cluster = await startCluster()
+    container.follow(cluster)
     const env = {
       ...cluster.env,
       HOME: home,
@@ -203,14 +204,14 @@ services:
       expect(commands.filter((line) => secrets.some((secret) => line.includes(secret)))).to.deep.equal([])
       const forwarded = await start('autopilot', 'status', '--file', file, '--jq', '.[0].daemon')
       expect(forwarded.stdout, forwarded.stderr).to.equal('running\n')
-      const token = container.read('/root/.local/share/homelab/autopilot/dashboard-token')
+      const token = container.read('/root/.config/homelab-dashboard/dashboard-token')
       await run(...remove)
       expect(await left()).to.deep.equal(['0', '0', '0', '0', '0', '0'])
       expect(fs.readFileSync(keys, 'utf8')).to.equal(`${others}\n`)
       container.empty()
       requests.length = 0
       expect((await start(...deploy)).status).to.equal(9)
-      expect(container.read('/root/.local/share/homelab/autopilot/dashboard-token')).to.equal(token)
+      expect(container.read('/root/.config/homelab-dashboard/dashboard-token')).to.equal(token)
       // Compares the effects with a recording. `RECORD=1` updates it.
       const ran = container
         .commands()

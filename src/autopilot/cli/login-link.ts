@@ -3,6 +3,7 @@ import type {Result} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import type {Autopilot} from '../core/autopilot.js'
+import {credentialFolder} from '../core/secret-paths.js'
 import {dashboardBaseUrl, type DashboardAddress} from '../core/state/daemons.js'
 import {readDashboardToken} from '../server/dashboard/access/credentials.js'
 import {createLoginLink, type LoginLink} from '../server/dashboard/access/login-codes.js'
@@ -66,7 +67,7 @@ export function dashboardLines({fingerprint, urls}: DashboardAddress, login: Sta
     ...links.map((link) => `dashboard: ${link}`),
     isTerminal
       ? prose`a login link works once; to get another: ${command}`
-      : prose`to log in, run "${command}", or use the token in ${path.join(folder, 'dashboard-token')}`,
+      : prose`to log in, run "${command}", or use the token in ${path.join(credentialFolder(folder), 'dashboard-token')}`,
     ...(fingerprint === undefined ? [] : [`certificate fingerprint (SHA-256): ${fingerprint}`]),
   ]
 }

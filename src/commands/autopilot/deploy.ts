@@ -5,6 +5,8 @@ import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import type {AutopilotOptions} from '../../autopilot/config/load.js'
 import {addressesOf} from '../../autopilot/core/programs/lookup.js'
 import {DEFAULT_CONTAINER, tokenOf} from '../../autopilot/platforms/proxmox/deployed.js'
+import {readKit} from '../../autopilot/restore/kit/file.js'
+import type {RecoveryHost} from '../../autopilot/restore/recover/read-bundle.js'
 import {createLoginLink} from '../../autopilot/server/dashboard/access/login-codes.js'
 import {DeployedAccess} from '../../autopilot/setup/deploy/access.js'
 import {Adoption, adoptionTime, missingConfigFile} from '../../autopilot/setup/deploy/adoption.js'
@@ -20,10 +22,12 @@ import {deployFlags, CONTAINER_FLAGS} from '../../autopilot/setup/deploy/flags.j
 import {grantLines, sideEffects} from '../../autopilot/setup/deploy/grant-text.js'
 import {aclOf, apiGrants} from '../../autopilot/setup/deploy/grants.js'
 import {adoptedContainer, deployedContainer} from '../../autopilot/setup/deploy/identity.js'
+import type {Rescue} from '../../autopilot/setup/deploy/lost-secrets.js'
 import {withKitNeeds} from '../../autopilot/setup/deploy/needs.js'
 import {buildProgram, chooseProgram, versionProblem, type ChosenProgram} from '../../autopilot/setup/deploy/program.js'
 import {readNeeds} from '../../autopilot/setup/deploy/read-needs.js'
 import {removeDeployment} from '../../autopilot/setup/deploy/remove.js'
+import {volumeStep} from '../../autopilot/setup/deploy/secrets-move.js'
 import {checkSshLogins} from '../../autopilot/setup/deploy/ssh-check.js'
 import {sshGrants, sshPlan} from '../../autopilot/setup/deploy/ssh.js'
 import {planTimeZone} from '../../autopilot/setup/deploy/time-zone.js'
@@ -39,7 +43,7 @@ type DeployFlags = Interfaces.InferredFlags<typeof AutopilotDeploy.flags>
 export default class AutopilotDeploy extends AutopilotCommand {
   static override summary = 'Deploy the autopilot to a container on the cluster.'
   static override description = [
-    'Creates a Debian container and starts the autopilot and its dashboard there. The container gets the homelab program, your autopilot config file and its secrets, and an API token with only the privileges that the file requires, on only the guests, storages and bridges that it uses. --dry-run lists each grant with its reason. Run the command again to upgrade homelab in the container, apply config changes or continue an interrupted deployment.',
+    'Creates a Debian container and starts the autopilot and its dashboard there. The container gets the homelab program, your autopilot config file and its secrets, and an API token with only the privileges that the file requires, on only the guests, storages and bridges that it uses. The secrets are on a volume that no guest backup includes. --dry-run lists each grant with its reason. Run the command again to upgrade homelab in the container, apply config changes or continue an interrupted deployment.',
     'After the deployment, autopilot commands on this machine run in the container, unless you add --local. Deploying again and --remove wait for running jobs, up to --timeout.',
     "You need SSH access to the node; see `homelab proxmox lxc exec --help`. The container's new SSH key is authorized on every host in the config file, and on all nodes if container updates, restore tests, copies or restores of guests need it. On the nodes, a forced command limits the key to the operations and guests in the config file. The deployment ends with `validate --online` in the container, and exits with 9 if any access is missing. The container cannot see folders on this machine. To back up a folder outside the container, set `host` for its service in the config file. To give the container a disk for backups, use --mount, or deploy.mount in the config file.",
   ].join('\n\n')
@@ -110,7 +114,7 @@ export default class AutopilotDeploy extends AutopilotCommand {
     const parts = await this.parts(flags)
     await this.unwrap(checkSshLogins(parts, {node: container.node, isNew: false}, []))
 
-    const adoption = new Adoption(parts, container, file)
+    const adoption = new Adoption(parts, container, file, this.rescue(flags))
     return adoption.during(async () => {
       if (await this.unwrap(adoption.isStopped())) {
         const step = `start ${guestLabel(container)} to read its config, because this machine has no config file`
@@ -132,6 +136,8 @@ export default class AutopilotDeploy extends AutopilotCommand {
     const {config, prompt, runtime, signal, environment} = this
     const program = await this.program(flags)
     const adoptedAt = await this.adoptedAt(name, flags)
+    const renews = adoptedAt !== this.deploymentRecord()?.adoptedAt
+    const rescue = this.rescue(flags)
     const [pve, settings, options] = [await this.pve(), await this.settingsWithGuests(), applyOptions(this, flags)]
     const input = {prompt, runtime, signal, environment}
     const guest = Object.fromEntries(Object.entries(flags).filter(([flag]) => flag in CONTAINER_FLAGS))
@@ -168,7 +174,7 @@ export default class AutopilotDeploy extends AutopilotCommand {
       [`API token ${tokenOf(name)}, with these privileges:`, ...grantLines(access)].join('\n'),
       `${settings.file} with the secrets that it refers to`,
     ]
-    steps.push(...compact([ruleAccessText(settings, needs)]))
+    steps.push(...compact([await volumeStep(pve, existing), ruleAccessText(settings, needs)]))
     if (program.needsBuild) steps.unshift(`build ${program.file}`)
     if (timezone !== undefined) {
       steps.push(`time zone ${timezone}, as on this machine, because the config file sets none`)
@@ -206,11 +212,18 @@ export default class AutopilotDeploy extends AutopilotCommand {
       file: program.file,
       version: config.version,
       isAdoption: flags.adopt !== undefined,
+      renews,
+      rescue,
+      absent: copy?.absentFiles ?? [],
       ...defined({adoptedAt, sources: program.sources}),
     }
     const {token, ...deployed} = await this.unwrap(deployment.install(install))
     this.progress.stop()
-    const problems = compact([...deployed.problems, versionProblem(deployed.version, config.version)])
+    const problems = compact([
+      ...(copy?.problems ?? []),
+      ...deployed.problems,
+      versionProblem(deployed.version, config.version),
+    ])
     for (const problem of problems) await this.warning(problem)
     if (problems.length > 0) this.endWith(EXIT_CODES.partial)
     if (deployed.fingerprint !== undefined) this.note(`certificate fingerprint (SHA-256): ${deployed.fingerprint}`)
@@ -220,6 +233,16 @@ export default class AutopilotDeploy extends AutopilotCommand {
     const link = runtime.stdout.isTTY ? createLoginLink(deployed.url, token, runtime.now()).loginUrl : deployed.url
     const text = `the autopilot runs in ${guestLabel(container)} on ${node}: ${link}`
     return this.present({name, vmid, node, ...deployed, problems, ...access}, {text})
+  }
+
+  private rescue(flags: DeployFlags): Rescue {
+    const {environment, runtime, signal} = this
+    const open: RecoveryHost['open'] = (settings) => this.openWith(settings, 'read')
+    return {
+      host: {environment, signal, open, contextName: async () => undefined},
+      kit: flags.kit === undefined ? undefined : this.unwrap(readKit(path.resolve(runtime.cwd, flags.kit))),
+      allowsMissing: flags['allow-missing'],
+    }
   }
 
   private program({program}: DeployFlags): Promise<ChosenProgram> {

@@ -1,10 +1,12 @@
 import path from 'node:path'
 import {Flags} from '@oclif/core'
+import * as z from 'zod/mini'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {kitOutputSchema, withOwnersKey} from '../../autopilot/restore/kit/deployed.js'
-import {kitText, protectOutput, recoveryKit, saveKit, type Kit} from '../../autopilot/restore/kit/kit.js'
+import {isKitCurrent, kitText, protectOutput, recoveryKit, saveKit, type Kit} from '../../autopilot/restore/kit/kit.js'
 import {confirm} from '../../cli/change.js'
 import {confirmFlags, textFlag} from '../../cli/flags.js'
+import {EXIT_CODES} from '../../domain/failure.js'
 
 export default class AutopilotRecoveryKit extends AutopilotCommand {
   static override summary = 'Print the instructions and passwords for disaster recovery.'
@@ -24,11 +26,17 @@ export default class AutopilotRecoveryKit extends AutopilotCommand {
     html: Flags.boolean({description: 'Output the recovery kit as a printable HTML page with QR codes.'}),
     destination: textFlag('Destination that the kit opens first. Default: the one most likely to survive.', 'NAME'),
     to: textFlag('Write the recovery kit to a file that only you can read, and that file backups leave out.', 'FILE'),
+    check: Flags.boolean({
+      description: 'Print no kit, and exit with 10 unless the last printed one is current.',
+      exclusive: ['destination', 'html', 'to'],
+    }),
     ...confirmFlags,
   }
 
   async run() {
     const {flags} = await this.parse(AutopilotRecoveryKit)
+    if (flags.check) return this.#check()
+
     await confirm(this, 'Print the passwords of all backups?', flags)
     const {kit, remember} = await this.#collect(flags.destination)
     for (const item of kit.missing) await this.warning(`the recovery kit lacks ${item}`)
@@ -48,6 +56,16 @@ export default class AutopilotRecoveryKit extends AutopilotCommand {
     remember()
     this.note('print the recovery kit, then delete the file: a kit stored on this machine would be lost with it')
     return this.present(kit, {text: text.trimEnd(), verbatim: true})
+  }
+
+  async #check() {
+    const deployed = await this.askDeployment(['--check'], z.object({isCurrent: z.boolean()}))
+    const isCurrent = deployed?.isCurrent ?? (await isKitCurrent(await this.open(), this.environment))
+    if (!isCurrent) this.endWith(EXIT_CODES['check-failed'])
+    return this.present(
+      {isCurrent},
+      {text: isCurrent ? 'the printed recovery kit is current' : 'no current recovery kit was printed'},
+    )
   }
 
   async #collect(destination: string | undefined): Promise<{kit: Kit; remember: (file?: string) => void}> {

@@ -17,6 +17,7 @@ import {typeLabel} from '../../autopilot/core/settings/settings.js'
 import {bundleTargets, copyTargets, primaryTarget} from '../../autopilot/core/settings/target.js'
 import {currentHealth} from '../../autopilot/monitoring/current-health.js'
 import {reviewStop} from '../../autopilot/monitoring/stops.js'
+import {secretsWarnings} from '../../autopilot/platforms/proxmox/secrets-volume.js'
 import {Survival} from '../../autopilot/restore/survival/survival.js'
 import {reportDaemon} from '../../autopilot/setup/install/daemon-report.js'
 import {reviewNodeReboots} from '../../autopilot/updates/nodes/reboots.js'
@@ -93,6 +94,8 @@ export default class AutopilotStatus extends AutopilotCommand {
     await this.warnAboutUnlistedGuests(autopilot)
 
     for (const warning of await readableCopyWarnings(settings, this.environment)) await this.warning(warning)
+
+    for (const warning of await secretsWarnings(autopilot)) await this.warning(warning)
 
     for (const reminder of await statusReminders(autopilot, copies, this.environment)) this.note(reminder)
 

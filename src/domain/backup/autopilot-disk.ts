@@ -7,7 +7,7 @@ import type {Guest} from '../guest.js'
  */
 export const DEPLOYED_TAG = 'homelab-autopilot'
 
-/** True for a mount point of the autopilot's container. It holds backups, so `deploy` turns its backup option off. */
+/** True for a mount point of the autopilot's container. It holds backups or secrets, so `deploy` turns its backup option off. */
 export function isAutopilotDisk({tags, type}: Guest, {key}: Pick<DiskLine, 'key'>): boolean {
   return type === 'lxc' && tags.includes(DEPLOYED_TAG) && /^mp\d+$/.test(key)
 }

@@ -5,10 +5,12 @@ import {err, errAsync, ok, okAsync, ResultAsync} from 'neverthrow'
 import sinon from 'sinon'
 import {GATE_REFUSAL} from '../../../src/autopilot/core/programs/gate-messages.js'
 import {tokenOf} from '../../../src/autopilot/platforms/proxmox/deployed.js'
+import {SECRETS_VOLUME} from '../../../src/autopilot/platforms/proxmox/secrets-volume.js'
 import {DeployedContainer} from '../../../src/autopilot/setup/deploy/container.js'
 import {FOLDER} from '../../../src/autopilot/setup/deploy/files.js'
 import {LIST_FILES} from '../../../src/autopilot/setup/deploy/foreign-config.js'
 import {Ssh} from '../../../src/cli/shell/ssh.js'
+import {DEPLOYED_TAG} from '../../../src/domain/backup/autopilot-disk.js'
 import {failure} from '../../../src/domain/failure.js'
 import {SimulatedHostsService} from '../../../src/services/shell/simulated-hosts.js'
 import {volumeKey} from '../../../src/simulator/kernel/state.js'
@@ -31,6 +33,8 @@ const PROGRAM = Buffer.concat([Buffer.from('\u007FELF'), Buffer.alloc(14), Buffe
 export class DeployedLab {
   readonly laptop = new ConfigFolder()
   readonly container = new ConfigFolder()
+  /** The copy of the config on the container's root disk. */
+  readonly rootDisk = new ConfigFolder()
   /** The addresses that accept the deployed key. */
   readonly authorized = new Set<string>()
   /** The addresses to which the laptop cannot log in. */
@@ -123,6 +127,7 @@ export class DeployedLab {
     await this.archives.stop()
     this.laptop.remove()
     this.container.remove()
+    this.rootDisk.remove()
   }
 
   #configOf(vmid: number): string | undefined {
@@ -154,9 +159,13 @@ export class DeployedLab {
   }
 
   #replaceContainer(): void {
-    sinon.stub(DeployedContainer.prototype, 'pushFiles').callsFake((files) => {
+    sinon.stub(DeployedContainer.prototype, 'pushFiles').callsFake((files, folder = FOLDER) => {
       for (const {content, path: name} of files) {
-        this.container.write(name, Buffer.from(content).toString().replaceAll(FOLDER, this.container.path), 0o600)
+        this.#folderAt(folder).write(
+          name,
+          Buffer.from(content).toString().replaceAll(FOLDER, this.container.path),
+          0o600,
+        )
       }
 
       return okAsync('')
@@ -167,17 +176,28 @@ export class DeployedLab {
       const isRefused = words.includes('sftp') && !words.some((word) => this.#accepts(addressOf(word)))
       return isRefused ? errAsync(failure('conflict', 'Permission denied (publickey)')) : okAsync('')
     })
-    sinon.stub(DeployedContainer.prototype, 'run').callsFake((_what, script) => {
-      if (script === LIST_FILES) return okAsync(this.#listFiles())
+    sinon.stub(DeployedContainer.prototype, 'run').callsFake((what, script, {words = []} = {}) => {
+      if (script === LIST_FILES) return okAsync(this.#listFiles(this.#folderAt(words[0]!)))
+      if (what === 'move the secrets') return okAsync(this.#hasVolume() ? 'mounted' : '')
       if (script.includes('node list') && this.hasWorkingToken) return okAsync('yes')
       if (!script.includes('validate --online')) return okAsync(script.includes('ssh-keygen') ? this.publicKey : '')
       return ResultAsync.fromSafePromise(this.inContainer('validate', '--online')).map(({stdout}) => stdout)
     })
   }
 
+  #folderAt(folder: string): ConfigFolder {
+    return folder === FOLDER ? this.container : this.rootDisk
+  }
+
+  #hasVolume(): boolean {
+    const guests = [...this.cluster.simulator.world.store.of('guests').values()]
+    const own = guests.filter(({config}) => String(config['tags']).includes(DEPLOYED_TAG))
+    return own.some(({config}) => Object.values(config).join().includes(`mp=${SECRETS_VOLUME}`))
+  }
+
   /** Runs the real script, and gives the files the paths that they have in a real container. */
-  #listFiles(): string {
-    const listing = execFileSync('/bin/sh', ['-c', LIST_FILES, 'sh', this.container.path], {encoding: 'utf8'})
+  #listFiles(folder: ConfigFolder): string {
+    const listing = execFileSync('/bin/sh', ['-c', LIST_FILES, 'sh', folder.path], {encoding: 'utf8'})
     return listing.trim().replaceAll(/(?<=^data )\S+/gm, (content) => {
       const text = Buffer.from(content, 'base64').toString().replaceAll(this.container.path, FOLDER)
       return Buffer.from(text).toString('base64')

@@ -53,7 +53,8 @@ describe('a deployed autopilot with a backup disk', () => {
     const kit = await runCommand(['autopilot', 'recovery-kit', '--yes'], {configDir: lab.container.path})
     expect(kit.stdout).to.contain(disk).and.to.contain(`pvesm path ${disk}`)
     const printed = [...kit.stdout.matchAll(/^# \d\. .*: homelab autopilot (.*)$/gm)].map(([, line]) => line!)
-    expect(printed).to.deep.equal(['recover --storage nas', `deploy --adopt ${VMID}`, 'recover-settings', 'recover'])
+    const adopt = `deploy --adopt ${VMID}`
+    expect(printed).to.deep.equal(['recover --storage nas', `${adopt} --kit kit.yaml`, 'recover-settings', 'recover'])
     expect(kit.stdout).to.match(/: homelab proxmox storage add nfs nas --server \S+ --export \S+ --content \S*rootdir/)
 
     await steps.done('lxc', 'stop', String(VMID), '--yes')
@@ -67,9 +68,9 @@ describe('a deployed autopilot with a backup disk', () => {
     expect(error.hint).to.contain(disk).and.to.contain(printed[1])
 
     const recovered = await succeeds(lab.onLaptop(...printed[0]!.split(' '), '--yes'))
-    expect(recovered.stdout).to.contain(printed[1]).and.to.contain(printed[2])
+    expect(recovered.stdout).to.contain(adopt).and.to.contain(printed[2])
     lab.container.write('secrets/autopilot/0-url', `${TOPIC}-newer\n`)
-    await succeeds(lab.deploy(...printed[1]!.split(' ').slice(1)))
+    await succeeds(lab.deploy(...printed[1]!.replace('kit.yaml', onLaptop('kit.yaml')).split(' ').slice(1)))
 
     expect(String(config()['mp0'])).to.contain(`${disk},`)
     expect([config()['onboot'], config()['protection']].map(Number)).to.deep.equal([1, 1])
@@ -78,6 +79,49 @@ describe('a deployed autopilot with a backup disk', () => {
     expect(lab.privilegesOn('/vms/200')).to.include('VM.Backup')
     expect((await lab.onLaptop('serve')).json().error.message).to.contain('is deployed to the container')
     await succeeds(lab.deploy())
+  })
+
+  it('a container that has lost its volume gets the passwords of the kit, and what is missing is named', async () => {
+    const root = path.join(lab.container.path, 'disk')
+    const settings = {
+      backup: {root, storage: 'nas', backend: 'restic', repository_password: 'hidden-password'},
+      heartbeat: 'http://127.0.0.1:9/hidden-ping',
+      notifications: [{type: 'ntfy', url: TOPIC}],
+      services: [{name: 'dns', type: 'lxc'}],
+    }
+    lab.laptop.write(MAIN, JSON.stringify(settings))
+    await succeeds(lab.deploy())
+    expect(lab.rootDisk.read(MAIN))
+      .to.contain('dns')
+      .and.not.match(/hidden|secret-topic/)
+    const key = lab.container.read('secrets/backup-key')
+    const kit = await runCommand(['autopilot', 'recovery-kit', '--yes'], {configDir: lab.container.path})
+
+    for (const name of fs.readdirSync(lab.container.path))
+      fs.rmSync(path.join(lab.container.path, name), {recursive: true})
+
+    await lab.resetLaptop()
+    expect((await lab.deploy('--adopt', String(VMID))).json().error.hint).to.contain('--kit kit.yaml')
+    expect(fs.existsSync(onLaptop(MAIN))).to.equal(false)
+
+    const adopted = await lab.deploy('--adopt', String(VMID), '--kit', lab.laptop.write('kit.yaml', kit.stdout))
+    expect(adopted.exitCode, adopted.stdout).to.equal(9)
+    expect(adopted.json().problems.join()).to.contain('notifications.0.url_file').and.contain('the setting heartbeat')
+    expect(lab.container.read('secrets/backup-key')).to.equal(key)
+    const file = /repository_password_file"?: "?([^\s,"}]+)/.exec(lab.container.read(MAIN))![1]!
+    expect(fs.readFileSync(file, 'utf8')).to.equal('hidden-password\n')
+  })
+
+  it('the volume for secrets is in no backup, and neither protects the container nor needs a waiver', async () => {
+    await succeeds(lab.deploy('--remove', '--delete-backups'))
+    fs.rmSync(onLaptop('services.d'), {recursive: true})
+    lab.laptop.write(MAIN, JSON.stringify({backup: {storage: 'nas', export_cluster: false}, guests: 'all'}))
+    await succeeds(lab.deploy('--vmid', String(VMID + 1)))
+
+    const {mp0, protection} = guests().get(VMID + 1)!.config
+    expect([protection, mp0]).to.satisfy(([set, line]: string[]) => !set && /^local-lvm:.*backup=0/.test(line!))
+    await lab.inContainer('backup', 'run', 'autopilot')
+    expect((await lab.inContainer('status', 'autopilot')).json()).to.include({backup: 'ok'})
   })
 
   it('the kit names the container and the storage of its job, although the config lists no guests', async () => {

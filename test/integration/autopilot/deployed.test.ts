@@ -69,6 +69,7 @@ describe('a deployed autopilot', () => {
     put('node/pct', PCT)
     put('binary', '\u007FELF'.padEnd(18, '\0') + '>\0')
     put('usr/local/bin/python3', `#!/bin/sh\ncat '${inBox('locks')}'\n`)
+    put('usr/local/bin/mountpoint', '#!/bin/sh\n')
     put(`${STATE}/dashboard-token`, 'token')
     fs.mkdirSync(inBox('dev/shm'), {recursive: true})
     homelab.folder.write('homelab-autopilot.yaml', SETTINGS)

@@ -73,7 +73,7 @@ function diskComponents(guest: Guest, current: Config, pending: Config): Compone
       const reason = reasons.get(name)
       if (reason === undefined) return {name, ...(identity !== '' && {identity}), ...defined({uid: uidOf(current)})}
       if (reason === 'bind mount') return {name, leftOut: REASONS[reason]}
-      if (isAutopilotDisk(guest, {key: name})) return {name, leftOut: 'this disk holds backups', isIntended: true}
+      if (isAutopilotDisk(guest, {key: name})) return {name, leftOut: 'it holds backups or secrets', isIntended: true}
       if (name in pending && !excludedAfterRestart.has(name)) {
         return {
           name,

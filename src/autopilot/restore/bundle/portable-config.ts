@@ -73,8 +73,7 @@ export async function portableConfig(
     for (const [index, document] of documents.entries()) {
       if (source === main) replaceMachineSettings(document, {type: 'proxmox'})
 
-      const prefix = source === main ? [] : [path.parse(name).name, ...(index === 0 ? [] : [String(index)])]
-      for (const field of fieldsOf(document, prefix)) {
+      for (const field of fieldsOf(document, prefixOf(name, index))) {
         if (withSecrets) await storeSecret(config, field, reading)
         else removeSecret(config, field)
       }
@@ -85,6 +84,29 @@ export async function portableConfig(
   }
 
   return config
+}
+
+/** Removes the inline secrets from settings files that have no comments or aliases. Secret files stay named. */
+export function withoutSecrets(files: readonly ConfigFile[]): PortableConfig {
+  const config: PortableConfig = {files: [], lacks: []}
+  for (const {path: name, text} of files) {
+    const texts = parseAllDocuments(text).map((document, index) => {
+      for (const field of fieldsOf(document, prefixOf(name, index))) {
+        // A setting that names a file still shows what is missing.
+        removeSecret(field.isInlineSecret || SOURCE.test(field.key) ? {files: [], lacks: []} : config, field)
+      }
+
+      return document.toString({...YAML_STYLE, directives: false})
+    })
+    config.files.push({path: name, text: texts.join('---\n')})
+  }
+
+  return config
+}
+
+/** Returns the start of the titles of the settings in one document of a file. */
+function prefixOf(name: string, index: number): string[] {
+  return name === AUTOPILOT_FILE ? [] : [path.parse(name).name, ...(index === 0 ? [] : [String(index)])]
 }
 
 /** True if a document has aliases or merge keys. Its settings then cannot be found and replaced by their path. */

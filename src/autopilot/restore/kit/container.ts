@@ -18,7 +18,7 @@ import {isWithin} from '../../core/programs/paths.js'
 import type {DestinationSettings} from '../../core/settings/settings.js'
 import {localFolder} from '../../core/settings/target.js'
 import {backupStorage} from '../../destinations/proxmox/storage-choice.js'
-import {adoptCommand, DEFAULT_CONTAINER, isDeployedLogin, readDisks, tokenOf} from '../../platforms/proxmox/deployed.js'
+import {DEFAULT_CONTAINER, isDeployedLogin, readDisks, tokenOf} from '../../platforms/proxmox/deployed.js'
 import {jobsOfGuest} from '../../platforms/proxmox/owning-job.js'
 import {ClusterReads} from '../../platforms/proxmox/reads.js'
 import type {KitContent} from './file.js'
@@ -85,7 +85,7 @@ export function containerSteps(
     },
     {
       why: 'Start the other guests, allow SSH to your hosts with ssh-copy-id, and take over the container',
-      command: adoptCommand(name, vmid),
+      command: homelab`autopilot deploy ${name === DEFAULT_CONTAINER ? [] : [name]} --adopt ${vmid} --kit kit.yaml`,
     },
     hasExports && {
       why: 'Restore the users, permissions, pools and backup jobs',

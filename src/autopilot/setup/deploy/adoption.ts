@@ -5,6 +5,7 @@ import {AUTOPILOT_FILE, filesOf} from '../../../config/autopilot-files.js'
 import {deploymentIdentity, recordDeployment} from '../../../config/deployments.js'
 import type {AppEnvironment} from '../../../config/locations.js'
 import {ENVIRONMENT_CONTEXT} from '../../../config/resolve-context.js'
+import {compact} from '../../../domain/compact.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
@@ -15,15 +16,18 @@ import type {AutopilotSettings} from '../../core/settings/settings.js'
 import type {ConfigFile} from '../../restore/bundle/portable-config.js'
 import {writeFiles} from '../../restore/recover/working-config.js'
 import {openContainer, savedStateFile, type DeployParts} from './deployment.js'
-import {FOLDER} from './files.js'
+import {FOLDER, PUBLIC_FOLDER} from './files.js'
 import {
   foreignConfig,
   foreignDestinations,
   foreignHosts,
   LIST_FILES,
+  listedFiles,
+  listingOf,
   servicesWithoutHost,
   type ForeignConfig,
 } from './foreign-config.js'
+import {NEW_SIGNING_KEY, rescueConfig, type Rescue, type RescuedConfig} from './lost-secrets.js'
 import {shareSigningKey} from './signing-key.js'
 
 /**
@@ -52,7 +56,9 @@ export function adoptionTime(earlier: number | undefined, isMarked: boolean, now
  * one leaves nothing that a later command would load.
  */
 export class Adoption {
-  #config: ForeignConfig = {files: [], programs: []}
+  #config: ForeignConfig = {files: [], programs: [], absent: []}
+  /** Set if the container has lost its volume for secrets. */
+  #rescued: RescuedConfig | undefined
   #hasStarted = false
   readonly #folder: string
 
@@ -61,6 +67,7 @@ export class Adoption {
     private readonly parts: DeployParts,
     private container: Guest,
     private readonly file: string,
+    private readonly rescue: Rescue,
   ) {
     this.#folder = path.dirname(file)
   }
@@ -96,11 +103,10 @@ export class Adoption {
     const hypervisor = name === ENVIRONMENT_CONTEXT ? {type: 'proxmox' as const} : {context: name}
     // The cluster's list of guests shows a start only after some seconds.
     this.container = {...this.container, status: 'running'}
-    const opened = await openContainer(this.parts, this.container)
-    const listing = await opened.asyncAndThen((inside) => inside.run('read the config', LIST_FILES, {words: [FOLDER]}))
+    const listing = await this.#listing()
     return listing
       .andThen((text) => foreignConfig(text, this.#folder, hypervisor).mapErr((failed) => this.#refusal(failed)))
-      .andThrough(({files}) => this.#checkFolder(files))
+      .andThrough((config) => this.#checkFolder(config))
       .map((config) => {
         this.#config = config
         const settings = config.files.filter(({binary}) => binary === undefined)
@@ -109,6 +115,23 @@ export class Adoption {
         serviceTexts.delete(this.file)
         return {file: this.file, text, serviceTexts}
       })
+  }
+
+  /** The secret files that the config names, but that nothing could bring back. */
+  get absentFiles(): string[] {
+    return this.#config.absent.map(({file}) => file)
+  }
+
+  /** Names everything that is missing from the config. */
+  get problems(): string[] {
+    return [
+      ...(this.#rescued !== undefined && this.rescue.kit?.signing_key === undefined ? [NEW_SIGNING_KEY] : []),
+      ...this.#config.absent.map(
+        ({file, setting}) =>
+          `the secret for ${setting} is missing. Save it as ${file} or remove the setting, and deploy again`,
+      ),
+      ...(this.#rescued?.lacks ?? []).map((lack) => `the config lacks ${lack}. Add it, and deploy again`),
+    ]
   }
 
   /** Describes what the owner has to trust. Fails with `refused` if an SSH address is unsafe. */
@@ -120,6 +143,8 @@ export class Adoption {
       .map((hosts) =>
         [
           `copy the config of ${guestLabel(this.container)} and its secrets to ${this.file}`,
+          ...section('the container has lost its secrets, so the config comes from:', compact([this.#rescued?.origin])),
+          ...section('these are lost:', this.problems),
           ...section("log in with this machine's SSH key, and authorize the container's key on:", hosts),
           ...section(
             'backups go to these destinations, also from this machine with --local:',
@@ -139,12 +164,15 @@ export class Adoption {
 
   /** Writes the copy to this machine. Fails with `refused` if a file cannot be written. */
   save(): ResultAsync<unknown, Failure> {
-    const {container, file, parts} = this
+    const {container, file, parts, rescue} = this
     const {context, environment, options} = parts
     const files = this.#config.files.map((copy) => ({...copy, path: path.relative(this.#folder, this.#pathOf(copy))}))
     return safeTry(async function* () {
       const inside = yield* await openContainer(parts, container)
-      yield* shareSigningKey(inside, environment, options.onWarning, {keepsOwnPrivate: true})
+      yield* shareSigningKey(inside, environment, options.onWarning, {
+        keepsOwnPrivate: true,
+        printed: rescue.kit?.signing_key,
+      })
       // The record comes first. Without it, commands would run the copy on this machine if the deployment fails.
       yield* recordDeployment(environment, {
         ...deploymentIdentity({file}, context.name, container.name ?? ''),
@@ -154,13 +182,33 @@ export class Adoption {
     }).map(() => (this.#hasStarted = false))
   }
 
+  /** Lists the container's config folder, or the files that replace it if it is lost. */
+  async #listing(): Promise<Result<string, Failure>> {
+    const opened = await openContainer(this.parts, this.container)
+    const list = (folder: string) =>
+      opened.asyncAndThen((inside) => inside.run('read the config', LIST_FILES, {words: [folder]}))
+    const hasConfig = (listing: string): boolean => listing.includes(` ${AUTOPILOT_FILE}\n`)
+    const own = await list(FOLDER)
+    if (own.isErr() || hasConfig(own.value)) return own
+
+    const copy = await list(PUBLIC_FOLDER)
+    if (copy.isErr() || !hasConfig(copy.value)) return copy.isErr() ? copy : own
+    return listedFiles(copy.value)
+      .mapErr((failed) => this.#refusal(failed))
+      .asyncAndThen((files) => rescueConfig(this.rescue, files))
+      .map((rescued) => {
+        this.#rescued = rescued
+        return listingOf(rescued.files)
+      })
+  }
+
   /** `deploy` uploads everything in `services.d` and `plugins.d`, and a saved state. None of it may be this machine's. */
-  #checkFolder(files: readonly ConfigFile[]): Result<void, Failure> {
+  #checkFolder({absent, files}: ForeignConfig): Result<void, Failure> {
     const contents = new Map(
       files.map((copy) => [this.#pathOf(copy), Buffer.from(copy.text, copy.binary === undefined ? 'utf8' : 'base64')]),
     )
     const state = savedStateFile(this.parts.environment, this.container.name ?? '')
-    const own = [...filesOf(this.file), ...contents.keys(), state].find(
+    const own = [...filesOf(this.file), ...contents.keys(), ...absent.map(({file}) => file), state].find(
       (name) => fs.existsSync(name) && contents.get(name)?.equals(fs.readFileSync(name)) !== true,
     )
     if (own === undefined) return ok()

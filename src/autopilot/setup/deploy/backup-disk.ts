@@ -2,7 +2,7 @@ import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {DEPLOYED_TAG} from '../../../domain/backup/autopilot-disk.js'
 import {compact} from '../../../domain/compact.js'
 import {ownerOf} from '../../../domain/device/deletion.js'
-import {readDisk} from '../../../domain/device/disks.js'
+import {readDisk, type DiskLine} from '../../../domain/device/disks.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import type {Guest} from '../../../domain/guest.js'
 import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
@@ -15,7 +15,11 @@ import {nameList} from '../../core/settings/notification.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
 import {destinationsOf, isInCluster, localFolder, storesFiles} from '../../core/settings/target.js'
 import {readDisks} from '../../platforms/proxmox/deployed.js'
+import {isSecretsVolume} from '../../platforms/proxmox/secrets-volume.js'
 import {shortList} from './grant-text.js'
+
+/** True for a mount point that may hold backups. */
+export const isBackupDisk = (disk: DiskLine): boolean => disk.kind === 'mount' && !isSecretsVolume(disk)
 
 /**
  * Returns a warning if the autopilot's container would have no destination or no disk for its file backups.
@@ -58,7 +62,7 @@ export function keepContainer(
 ): ResultAsync<unknown, Failure> {
   const hasFolder = destinationsOf(settings).some(({backup}) => localFolder(backup) !== undefined)
   return readDisks(pve, container).andThen((disks) => {
-    const holdsBackups = hasFolder || disks.some(({kind}) => kind === 'mount')
+    const holdsBackups = hasFolder || disks.some((disk) => isBackupDisk(disk))
     if (!holdsBackups && !isAdopted) return okAsync()
 
     const values = {...(holdsBackups && {protection: '1'}), ...(isAdopted && {onboot: '1'})}
@@ -66,17 +70,23 @@ export function keepContainer(
   })
 }
 
-/** Lifts the container's protection for its deletion, and restores it if that fails. */
+/**
+ * Lifts the container's protection for its deletion, and restores it if that fails.
+ * @param options.remains true if `change` does not delete the container, so that it is always protected again
+ */
 export function withoutProtection(
   pve: Pve,
   container: Guest,
-  remove: () => ResultAsync<unknown, Failure>,
+  change: () => ResultAsync<unknown, Failure>,
+  {remains = false} = {},
 ): ResultAsync<unknown, Failure> {
   const configs = pve.repository(ConfigRepository)
   const set = (protection: string) => configs.change(container, `configure ${container.name}`, {protection})
   return configs.settings(container).andThen(({now}) => {
-    if (now['protection'] !== '1') return remove()
-    return set('0').andThen(() => remove().orElse((failed) => set('1').andThen(() => err(failed))))
+    if (now['protection'] !== '1') return change()
+    return set('0')
+      .andThen(() => change().orElse((failed) => set('1').andThen(() => err(failed))))
+      .andThen(() => (remains ? set('1') : ok(undefined)))
   })
 }
 
@@ -150,6 +160,9 @@ function oldDisks(pve: Pve, names: readonly string[]): ResultAsync<string[], Fai
 function isOldDiskOf(pve: Pve, owner: Guest, volume: string): Promise<boolean> {
   return readDisks(pve, owner)
     .map((disks) => disks.find((disk) => disk.volume === volume))
-    .map((disk) => disk === undefined || (owner.tags.includes(DEPLOYED_TAG) && disk.kind !== 'rootfs'))
+    .map(
+      (disk) =>
+        disk === undefined || (owner.tags.includes(DEPLOYED_TAG) && disk.kind !== 'rootfs' && !isSecretsVolume(disk)),
+    )
     .unwrapOr(false)
 }

@@ -97,8 +97,8 @@ export class DeployedContainer {
     )
   }
 
-  /** Uploads the given files to the autopilot's container, where they replace its config folder. */
-  pushFiles(files: readonly DeployedFile[]): ResultAsync<string, Failure> {
+  /** Uploads the given files to the autopilot's container, where they replace a folder. */
+  pushFiles(files: readonly DeployedFile[], folder = FOLDER): ResultAsync<string, Failure> {
     const stream = async function* (): AsyncGenerator<Uint8Array> {
       for (const {content, isProgram, path} of files) {
         yield Buffer.from(`${isProgram === true ? 700 : 600} ${content.length} ${path}\n`)
@@ -108,6 +108,6 @@ export class DeployedContainer {
       yield Buffer.from('end\n')
     }
 
-    return this.run('copy the configuration', RECEIVE, {words: [FOLDER], input: stream()})
+    return this.run('copy the configuration', RECEIVE, {words: [folder], input: stream()})
   }
 }

@@ -1,13 +1,13 @@
 import {X509Certificate} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
-import {err, ok, okAsync, Result, safeTry, type ResultAsync} from 'neverthrow'
+import {err, ok, okAsync, Result, ResultAsync, safeTry} from 'neverthrow'
 import {NodeRoutes} from '../../../cli/node/node-routes.js'
 import {localSink, localSource} from '../../../cli/process/local-file.js'
 import type {Runtime} from '../../../cli/process/runtime.js'
 import {pullFromContainer, pushToContainer} from '../../../cli/shell/container-files.js'
 import {NO_AGENT, Ssh} from '../../../cli/shell/ssh.js'
-import {digestOf} from '../../../config/autopilot-files.js'
+import {AUTOPILOT_FILE, digestOf} from '../../../config/autopilot-files.js'
 import type {ContextSettings} from '../../../config/configuration.js'
 import {
   forgetDeployment,
@@ -15,11 +15,12 @@ import {
   recordDeployment,
   type DeploymentRecord,
 } from '../../../config/deployments.js'
-import {stateFolder, type AppEnvironment} from '../../../config/locations.js'
+import {secretsFolder, stateFolder, type AppEnvironment} from '../../../config/locations.js'
 import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
+import {ignoreFailure} from '../../../domain/minor-failure.js'
 import {shellScript} from '../../../domain/shell/script.js'
 import {isLoginKeyRefused} from '../../../domain/shell/ssh-messages.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
@@ -32,26 +33,31 @@ import type {WaitOptions} from '../../../services/operation/wait-options.js'
 import {CERTIFICATE_FILE} from '../../cli/serve.js'
 import {addressesOf} from '../../core/programs/lookup.js'
 import {outermost} from '../../core/programs/paths.js'
+import {AUTOPILOT_STATE_SECRETS, CREDENTIALS_LINK} from '../../core/secret-paths.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
 import {CLUSTER_EXPORT, destinationsOf, localFolder} from '../../core/settings/target.js'
 import {readDisks, tokenOf} from '../../platforms/proxmox/deployed.js'
 import {DeployedAccess} from './access.js'
 import {findApiRoute} from './api-route.js'
-import {withoutProtection} from './backup-disk.js'
+import {isBackupDisk, withoutProtection} from './backup-disk.js'
 import {DeployedContainer, PROGRAM} from './container.js'
-import {filesToDeploy, loginFiles, FOLDER} from './files.js'
+import {filesToDeploy, loginFiles, publicFiles, FOLDER, PUBLIC_FOLDER, RENEW} from './files.js'
 import {aclOf, apiGrants} from './grants.js'
 import {DeployedKey} from './key.js'
+import {checkSigningKey, NEW_SIGNING_KEY, type Rescue} from './lost-secrets.js'
 import {withKitNeeds} from './needs.js'
 import {checksumOf} from './program.js'
 import {readNeeds} from './read-needs.js'
 import {resumeJobs, waitForJobs} from './running-jobs.js'
+import linkCredentials from './scripts/link-credentials.sh'
 import unpackState from './scripts/unpack-state.sh'
+import {moveSecrets} from './secrets-move.js'
 import {shareSigningKey} from './signing-key.js'
 
 const PORT = 8417
 const ANSWER_MS = 90_000
 const STATE = '/root/.local/share/homelab'
+const CREDENTIALS = `${FOLDER}-dashboard`
 const PACKED = '/var/tmp/homelab-state.tgz'
 
 export interface DeployParts {
@@ -85,6 +91,11 @@ interface InstallOptions extends Pick<DeploymentRecord, 'adoptedAt'> {
   /** See `ChosenProgram`. */
   readonly sources?: string
   readonly isAdoption: boolean
+  /** True to replace the API token and the SSH key, which the backup of a restored container may hold. */
+  readonly renews: boolean
+  readonly rescue: Rescue
+  /** The secret files of this machine that an adoption could not bring back. */
+  readonly absent: readonly string[]
 }
 
 type Step = readonly [text: string, work: () => Promise<Result<unknown, Failure>> | ResultAsync<unknown, Failure>]
@@ -110,9 +121,12 @@ export class Deployment {
    * Installs and starts the autopilot in the container.
    */
   async install({
+    absent,
     adoptedAt,
     file,
     isAdoption,
+    renews,
+    rescue,
     sources,
     version: ownVersion,
   }: InstallOptions): Promise<Result<Deployed, Failure>> {
@@ -131,10 +145,12 @@ export class Deployment {
     const acl = aclOf(apiGrants(withKitNeeds(needs.value, settings, container.vmid)))
     const digest = digestOf(settings.file)
     const program = {file, sha256: await checksumOf(file), version: ownVersion, ...defined({sources})}
-    const record = {...this.identity, digest, program, ...defined({adoptedAt})}
+    const record = {...this.identity, digest, program, checksSecrets: true as const, ...defined({adoptedAt})}
     const problems: string[] = []
     let secret: string | undefined
     let login = context
+    const readFiles = () => new ResultAsync(filesToDeploy(settings, environment, signal, absent))
+    const secureCopy = () => shareSigningKey(inside, environment, options.onWarning).andThen(readFiles)
     const done = await this.carryOut([
       ['install packages', () => inside.installPackages()],
       this.waitStep(inside),
@@ -144,14 +160,19 @@ export class Deployment {
           findApiRoute(parts.pve, context, inside, options.onWarning).map((route) => (login = {...context, ...route})),
       ],
       ['copy the homelab binary', () => copyProgram(inside, program)],
-      ['restore the autopilot state', () => this.restoreState(inside)],
-      this.keyStep(inside),
+      [
+        'prepare the volume for secrets',
+        () => moveSecrets({pve: parts.pve, inside, secureCopy, onWarning: options.onWarning}),
+      ],
+      ['restore the autopilot state', () => this.restoreState(inside).andThen(() => moveCredentials(inside))],
+      ['check for lost secrets', () => this.checkLostKey(inside, rescue).map((found) => problems.push(...found))],
+      this.keyStep(inside, rescue.kit?.signing_key),
       [
         'create an API token',
         async () => {
           const works = await inside.run(
             'test the API token',
-            `[ -s ~/.config/homelab/secrets/cluster ] && ${PROGRAM} proxmox node list >/dev/null 2>&1 && echo yes || true`,
+            `${renews ? `touch ${RENEW}; ` : ''}[ ! -e ${RENEW} ] && [ -s ~/.config/homelab/secrets/cluster ] && ${PROGRAM} proxmox node list >/dev/null 2>&1 && echo yes || true`,
           )
           if (works.isErr() || works.value === 'yes') return works
           return (await this.#access.newToken(name, options)).map((value) => (secret = value))
@@ -160,12 +181,12 @@ export class Deployment {
       ['grant privileges to the API token', () => this.#access.grant(name, acl, options)],
       [
         'copy the configuration',
-        async () => {
-          const files = await filesToDeploy(settings, environment, signal)
-          return files.asyncAndThen((all) =>
-            inside.pushFiles([...all, ...loginFiles(login, tokenOf(name), secret, environment)]),
-          )
-        },
+        () =>
+          readFiles().andThen((all) =>
+            inside
+              .pushFiles([...all, ...loginFiles(login, tokenOf(name), secret, environment)])
+              .andThen(() => inside.pushFiles(publicFiles(all), PUBLIC_FOLDER)),
+          ),
       ],
       [
         'authorize the SSH key of the container',
@@ -187,13 +208,17 @@ export class Deployment {
       ['wait for the dashboard', () => this.answers(inside)],
     ])
     await resumeJobs(inside)
-    if (done.isErr()) return err(done.error)
+    if (done.isErr()) {
+      const started = await inside.run('start the autopilot', 'systemctl start homelab-autopilot')
+      ignoreFailure(started, 'a step may have stopped the daemon, but a new container has none')
+      return err(done.error)
+    }
 
     const checked = await inside.run(
       'validate the config file',
       `${PROGRAM} autopilot validate --online --json || true`,
     )
-    const token = await inside.run('read the dashboard token', `cat ${STATE}/autopilot/dashboard-token`)
+    const token = await inside.run('read the dashboard token', `cat ${CREDENTIALS}/dashboard-token`)
     const certificate = parts.tls ? await certificateOf(inside) : {}
     const version = await inside.run('read the homelab version', `${PROGRAM} --version`)
     return token.andThen((text) =>
@@ -247,11 +272,26 @@ export class Deployment {
     return ['check for running jobs', () => waitForJobs(inside, this.parts.options, this.parts.pve.clock)]
   }
 
-  private keyStep(inside: DeployedContainer): Step {
+  private keyStep(inside: DeployedContainer, printed?: string): Step {
     return [
       'share the signing key with the container',
-      () => shareSigningKey(inside, this.parts.environment, this.parts.options.onWarning),
+      () => shareSigningKey(inside, this.parts.environment, this.parts.options.onWarning, {printed}),
     ]
+  }
+
+  /** Returns the problems of a container that has lost its volume. Fails like `checkSigningKey`. */
+  private checkLostKey(inside: DeployedContainer, rescue: Rescue): ResultAsync<string[], Failure> {
+    const {environment, options} = this.parts
+    const test = `[ -e ${FOLDER}/${AUTOPILOT_FILE} ] || [ ! -e ${PUBLIC_FOLDER} ] || echo yes`
+    return inside.run('check for lost secrets', test).andThen((isLost) => {
+      if (isLost !== 'yes') return ok([])
+
+      options.onWarning?.(
+        'the dashboard gets new tokens, push URLs and a new certificate, because the old ones are lost',
+      )
+      const hasKey = rescue.kit?.signing_key ?? fs.existsSync(path.join(secretsFolder(environment), 'backup-key'))
+      return hasKey ? ok([]) : checkSigningKey(rescue).map(() => [NEW_SIGNING_KEY])
+    })
   }
 
   private get savedStateFile(): string {
@@ -302,7 +342,7 @@ export class Deployment {
     if (disks.isErr()) return err(disks.error)
 
     // A mount point may hold backups that the config file no longer names.
-    const mountPoints = disks.value.filter(({kind}) => kind === 'mount').map(({mountPath}) => mountPath)
+    const mountPoints = disks.value.filter((disk) => isBackupDisk(disk)).map(({mountPath}) => mountPath)
     const configured = destinationsOf(this.settings).flatMap(({backup}) => [backup.root, localFolder(backup)])
     const folders = outermost([...new Set(compact([...configured, ...mountPoints]))])
     const opened = await openContainer(this.parts, this.container)
@@ -324,7 +364,7 @@ export class Deployment {
     const {savedStateFile} = this
     const key = './root/.config/homelab/secrets/backup-key'
     const pack = `[ -e ${STATE}/autopilot ] || exit 0
-systemctl stop homelab-autopilot 2>/dev/null; umask 077; cd / && tar -czf ${PACKED} .${STATE} $(ls ${key} 2>/dev/null) && echo packed`
+systemctl stop homelab-autopilot 2>/dev/null; umask 077; cd / && tar -czf ${PACKED} .${STATE} $(ls -d ${key} .${CREDENTIALS} 2>/dev/null) && echo packed`
 
     return safeTry(async function* () {
       const text = yield* inside.run('archive the autopilot state', pack)
@@ -379,9 +419,15 @@ export async function openContainer(parts: DeployParts, container: Guest): Promi
  * one in the browser.
  */
 async function certificateOf(inside: DeployedContainer): Promise<Pick<Deployed, 'fingerprint'>> {
-  const pem = await inside.run('read the certificate', `cat ${STATE}/autopilot/${CERTIFICATE_FILE}`)
+  const pem = await inside.run('read the certificate', `cat ${CREDENTIALS}/${CERTIFICATE_FILE}`)
   const parse = Result.fromThrowable((text: string) => ({fingerprint: new X509Certificate(text).fingerprint256}))
   return pem.andThen(parse).unwrapOr({})
+}
+
+function moveCredentials(inside: DeployedContainer): ResultAsync<unknown, Failure> {
+  const state = `${STATE}/autopilot`
+  const words = [state, CREDENTIALS, `${state}/${CREDENTIALS_LINK}`, ...AUTOPILOT_STATE_SECRETS, CERTIFICATE_FILE]
+  return inside.run("move the dashboard's tokens", shellScript([linkCredentials]), {words})
 }
 
 function copyProgram(

@@ -19,9 +19,17 @@ import {secretCommandEnvironment} from '../../core/programs/environment.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
 import {realPath} from '../../platforms/files/backup-folders.js'
+import {SECRETS_VOLUME} from '../../platforms/proxmox/secrets-volume.js'
+import {withoutSecrets} from '../../restore/bundle/portable-config.js'
 
 /** The config folder inside the container. */
-export const FOLDER = '/root/.config/homelab'
+export const FOLDER = `${SECRETS_VOLUME}/homelab`
+/** While this file exists in the container, `deploy` has yet to replace the API token and the SSH key. */
+export const RENEW = `${SECRETS_VOLUME}/homelab-renew`
+/** The copy of the config without secrets. It is on the root disk, so that a restored container has it. */
+export const PUBLIC_FOLDER = '/root/.local/share/homelab-config'
+/** The file of that copy that lists what was removed from it. */
+export const LEFT_OUT = 'secrets/left-out'
 /** The name of the saved cluster connection (context) in the autopilot's container, which has only one. */
 const CONTEXT = 'cluster'
 /** Matches config keys that read a secret from a file, an environment variable or a command on this machine. */
@@ -40,11 +48,13 @@ export interface DeployedFile {
  * Each secret is written to a file, because the environment variables and commands that supply it here do not exist in
  * the container. Fails with `config-invalid` if a secret cannot be read, and `refused` if a file name contains a line
  * break or a link leads to the user's saved logins.
+ * @param absent the secret files that are known to be lost. The container's config names them, and lacks them too.
  */
 export async function filesToDeploy(
   {approved, environment: passed, file}: Pick<AutopilotSettings, 'approved' | 'environment' | 'file'>,
   environment: AppEnvironment,
   signal: AbortSignal,
+  absent: readonly string[] = [],
 ): Promise<Result<readonly DeployedFile[], Failure>> {
   const files: DeployedFile[] = []
   const located = approved?.locate() ?? ok(file)
@@ -63,8 +73,7 @@ export async function filesToDeploy(
       })
     }
 
-    const isSettings = configFile === main || /^services\.d\/[^.].*\.ya?ml$/.test(name)
-    if (!isSettings) {
+    if (!isSettingsFile(name)) {
       if (logins.some((login) => isWithin(withSlashes(realPath(configFile)), login))) {
         return fail('refused', `cannot deploy ${name}: it may hold your own login`, {
           hint: 'A symbolic link in services.d or plugins.d leads into the config folder. Replace the link with its file',
@@ -100,12 +109,13 @@ export async function filesToDeploy(
               env: kind === 'command' ? commandEnv : reading.env,
               isMultiLine: isMultiLineSecret(base),
             }).map((secret) => Buffer.from(`${secret.reveal()}\n`))
-      if (content.isErr()) return err(content.error)
+      const isAbsent = source?.kind === 'file' && absent.includes(source.path)
+      if (content.isErr() && !isAbsent) return err(content.error)
 
-      const target = `secrets/autopilot/${files.length}-${base}`
-      files.push({path: target, content: content.value})
+      const target = `secrets/autopilot/${isAbsent ? 'missing' : files.length}-${base}`
       ;(pair.key as {value: string}).value = `${base}_file`
       pair.value = documents[0]!.createNode(`${FOLDER}/${target}`)
+      if (content.isOk() && !isAbsent) files.push({path: target, content: content.value})
     }
 
     files.push({
@@ -117,6 +127,30 @@ export async function filesToDeploy(
   }
 
   return ok(files)
+}
+
+/** @param name a path relative to the config folder */
+export function isSettingsFile(name: string): boolean {
+  return name === AUTOPILOT_FILE || /^services\.d\/[^.].*\.ya?ml$/.test(name)
+}
+
+/** Returns what may be in a guest backup of the deployed files. That is what an unencrypted recovery bundle has. */
+export function publicFiles(files: readonly DeployedFile[]): DeployedFile[] {
+  const settings = files.filter((file) => isSettingsFile(file.path))
+  const stripped = withoutSecrets(
+    settings.map((file) => ({path: file.path, text: Buffer.from(file.content).toString()})),
+  )
+  const plugins = files.filter((file) => file.path.startsWith('plugins.d/'))
+  const lacks = [
+    ...stripped.lacks,
+    ...plugins.filter(({isProgram}) => !isProgram).map((file) => `the file ${file.path}`),
+  ]
+  return [
+    ...stripped.files.map((file) => ({path: file.path, content: Buffer.from(file.text)})),
+    ...plugins.filter(({isProgram}) => isProgram),
+    ...files.filter((file) => /^secrets\/autopilot\/\d+-ca$/.test(file.path)),
+    {path: LEFT_OUT, content: Buffer.from(lacks.join('\n'))},
+  ]
 }
 
 /**

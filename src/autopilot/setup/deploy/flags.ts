@@ -21,6 +21,14 @@ export const deployFlags = {
       'Trust the existing container with this VMID to run the autopilot. Needed once after you restore the container from a backup. If this machine has no config file, it gets that of the container.',
     helpValue: 'VMID',
   }),
+  kit: textFlag(
+    'Recovery kit for a restored container that has lost its secrets. They come from the kit, or from an encrypted recovery bundle that it opens.',
+    'FILE',
+  ),
+  'allow-missing': Flags.boolean({
+    description:
+      'Deploy to such a container even without the signing key, or without a recovery bundle that cannot be read.',
+  }),
   tls: Flags.boolean({
     allowNo: true,
     default: true,

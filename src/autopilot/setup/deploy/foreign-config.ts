@@ -18,7 +18,7 @@ import type {RawHypervisor} from '../../config/schema.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
 import {destinationsOf} from '../../core/settings/target.js'
 import {YAML_STYLE, type ConfigFile} from '../../restore/bundle/portable-config.js'
-import {FOLDER, SOURCE} from './files.js'
+import {FOLDER, isSettingsFile, SOURCE} from './files.js'
 import {namedHosts} from './needs.js'
 import listConfig from './scripts/list-config.sh'
 
@@ -57,6 +57,8 @@ export interface ForeignConfig {
   readonly files: readonly ConfigFile[]
   /** The settings and plugins that can run code, such as `pre: "sync"`. */
   readonly programs: readonly string[]
+  /** The secrets that the config names, but that are lost: each with the path at which this machine expects it. */
+  readonly absent: readonly {readonly setting: string; readonly file: string}[]
 }
 
 interface Copying {
@@ -64,6 +66,7 @@ interface Copying {
   readonly folder: string
   readonly files: ConfigFile[]
   readonly programs: Set<string>
+  readonly absent: ForeignConfig['absent'][number][]
 }
 
 /**
@@ -81,7 +84,7 @@ export function foreignConfig(
     const found = yield* parseListing(listing)
     if (!found.has(AUTOPILOT_FILE)) return fail('refused', `${FOLDER}/${AUTOPILOT_FILE} does not exist`)
 
-    const copying: Copying = {found, folder, files: [], programs: new Set()}
+    const copying: Copying = {found, folder, files: [], programs: new Set(), absent: []}
     for (const [name, file] of found) {
       if (name.startsWith('plugins.d/')) {
         copying.files.push(file)
@@ -101,7 +104,7 @@ export function foreignConfig(
       copying.files.push({path: name, text: texts.join('---\n')})
     }
 
-    return ok({files: copying.files, programs: [...copying.programs]})
+    return ok({files: copying.files, programs: [...copying.programs], absent: copying.absent})
   })
 }
 
@@ -146,6 +149,28 @@ function describeValues(values: Readonly<Record<string, string | readonly string
     .join(', ')
 }
 
+/** Returns the files of a listing as texts, except for plugins. Fails with `refused`. */
+export function listedFiles(listing: string): Result<ConfigFile[], Failure> {
+  const asText = (file: ConfigFile): ConfigFile => ({
+    path: file.path,
+    text: Buffer.from(file.text, 'base64').toString(),
+  })
+  return safeTry(function* () {
+    const files = [...(yield* parseListing(listing)).values()]
+    for (const file of files) if (isSettingsFile(file.path)) yield* parseValues(file)
+
+    return ok(files.map((file) => (file.path.startsWith('plugins.d/') ? file : asText(file))))
+  })
+}
+
+/** Formats files from elsewhere as a listing, so that they pass the same check. */
+export function listingOf(files: readonly ConfigFile[]): string {
+  const lines = files.map(({binary, path: name, text}) =>
+    binary === undefined ? `data ${Buffer.from(text).toString('base64')} ${name}` : `${binary} ${text} ${name}`,
+  )
+  return [...lines, 'end'].join('\n')
+}
+
 function parseListing(listing: string): Result<Map<string, ConfigFile>, Failure> {
   const lines = listing.split('\n')
   if (lines.pop() !== 'end') return fail('refused', 'the list of its files is incomplete')
@@ -176,8 +201,14 @@ function parseValues({path: name, text}: ConfigFile): Result<unknown[], Failure>
 }
 
 /** Checks every key at any depth, as `filesToDeploy` resolves them, and copies the secrets that they name. */
-function withOwnSecrets(value: unknown, file: string, copying: Copying): Result<unknown, Failure> {
-  if (Array.isArray(value)) return Result.combine(value.map((item) => withOwnSecrets(item, file, copying)))
+function withOwnSecrets(
+  value: unknown,
+  file: string,
+  copying: Copying,
+  keys: readonly string[] = [],
+): Result<unknown, Failure> {
+  const within = (key: string, inner: unknown) => withOwnSecrets(inner, file, copying, [...keys, key])
+  if (Array.isArray(value)) return Result.combine(value.map((item, index) => within(String(index), item)))
   if (typeof value !== 'object' || value === null) return ok(value)
 
   return safeTry(function* () {
@@ -190,7 +221,7 @@ function withOwnSecrets(value: unknown, file: string, copying: Copying): Result<
       if (key === 'repository' && /^\s*rclone:/i.test(String(inner))) return fail('refused', `${file} uses rclone`)
       if (RUNS.test(key)) copying.programs.add(`${key}: ${JSON.stringify(inner)}`)
 
-      const copied = SOURCE.test(key) ? copySecret(key, inner, file, copying) : withOwnSecrets(inner, file, copying)
+      const copied = SOURCE.test(key) ? copySecret([...keys, key], inner, file, copying) : within(key, inner)
       entries.push([key, yield* copied])
     }
 
@@ -199,13 +230,20 @@ function withOwnSecrets(value: unknown, file: string, copying: Copying): Result<
 }
 
 /** Returns the path that the secret will have on this machine. */
-function copySecret(key: string, value: unknown, file: string, copying: Copying): Result<string, Failure> {
+function copySecret(keys: readonly string[], value: unknown, file: string, copying: Copying): Result<string, Failure> {
+  const key = keys.at(-1)!
   if (!key.endsWith('_file')) {
     return fail('refused', `${key} in ${file} would run a command or read a variable on this machine`)
   }
 
   const name = typeof value === 'string' ? path.posix.relative(FOLDER, path.posix.resolve(FOLDER, value)) : ''
   const secret = copying.found.get(name)
+  if (secret === undefined && /^secrets\/(?:autopilot|recovered)\//.test(name)) {
+    const expected = path.join(copying.folder, SECRETS, `missing-${copying.absent.length}-${key.replace(/_file$/, '')}`)
+    copying.absent.push({setting: `${keys.join('.')} in ${file}`, file: expected})
+    return ok(expected)
+  }
+
   if (secret === undefined) {
     return fail('refused', `${key} in ${file} is ${JSON.stringify(value)}, which is not among the copied files`)
   }

@@ -1,6 +1,6 @@
 import {randomUUID} from 'node:crypto'
 import {once} from 'node:events'
-import {err, ok, Result, safeTry, type ResultAsync} from 'neverthrow'
+import {err, ok, Result, ResultAsync, safeTry} from 'neverthrow'
 import * as z from 'zod/mini'
 import type {BaseCommand} from '../../../cli/base-command.js'
 import {NodeRoutes} from '../../../cli/node/node-routes.js'
@@ -11,6 +11,7 @@ import {digestOf} from '../../../config/autopilot-files.js'
 import type {DeploymentRecord} from '../../../config/deployments.js'
 import {defined} from '../../../domain/defined.js'
 import {EXIT_CODES, fail, failure, type Failure} from '../../../domain/failure.js'
+import type {Guest} from '../../../domain/guest.js'
 import {ignoreFailure} from '../../../domain/minor-failure.js'
 import type {SshSettings} from '../../../domain/shell/ssh-command.js'
 import {homelab, prose, sentences, type Prose} from '../../../domain/text/advice.js'
@@ -22,7 +23,8 @@ import {
   remoteArguments,
   type TypedCommand,
 } from '../../cli/remote/command-line.js'
-import {adoptCommand} from '../../platforms/proxmox/deployed.js'
+import {adoptCommand, readDisks} from '../../platforms/proxmox/deployed.js'
+import {exposureWarning, isSecretsVolume} from '../../platforms/proxmox/secrets-volume.js'
 import {ENVIRONMENT, PROGRAM} from './container.js'
 import {deployedContainer} from './identity.js'
 
@@ -64,6 +66,7 @@ export async function forward(forwarding: Forwarding): Promise<Result<number, Fa
   command.note(`running this command in the container ${record.name}, where the autopilot is deployed`)
   await warnOfChanges(forwarding)
   return findContainer(forwarding)
+    .andThrough(({container}) => ResultAsync.fromSafePromise(warnOfExposure(forwarding, container)))
     .andThen((place) => run(forwarding, place))
     .mapErr((failed) => unreachable(forwarding, failed))
 }
@@ -115,6 +118,17 @@ async function warnOfChanges({command, record}: Forwarding): Promise<void> {
   await command.warning(
     prose`${record.file} has changed since it was deployed, and the container uses the earlier version. To apply it: ${homelab`autopilot deploy`}`,
   )
+}
+
+/** An older program in the container does not warn, and none can be sure to see the backup option of its volume. */
+async function warnOfExposure({command, connect, record, typed}: Forwarding, container: Guest): Promise<void> {
+  if (typed.id !== 'autopilot:status') return
+
+  const disks = await (await connect()).asyncAndThen(({pve}) => readDisks(pve, container)).unwrapOr(undefined)
+  if (disks === undefined || (record.checksSecrets && !disks.some((disk) => isSecretsVolume(disk)))) return
+
+  const warning = exposureWarning(container, disks)
+  if (warning !== undefined) await command.warning(warning)
 }
 
 function unreachable({command, record}: Forwarding, failed: Failure): Failure {

@@ -19,17 +19,18 @@ const KEY = /^[\w-]{43}$/
  * signed the existing backups. If this machine had a different key, that key is kept in a separate file. If neither has
  * a key, a new one is generated. Fails with `config-invalid` if a key file is damaged.
  * @param options.keepsOwnPrivate if the container has no key, generate one instead of giving it this machine's
+ * @param options.printed the key in the recovery kit, which a container without a key gets
  */
 export function shareSigningKey(
   inside: DeployedContainer,
   environment: AppEnvironment,
   onWarning: ((text: Prose) => void) | undefined,
-  {keepsOwnPrivate = false} = {},
+  {keepsOwnPrivate = false, printed}: {readonly keepsOwnPrivate?: boolean; readonly printed?: string | undefined} = {},
 ): ResultAsync<void, Failure> {
   const [local, remote] = [path.join(secretsFolder(environment), 'backup-key'), `${FOLDER}/secrets/backup-key`]
   const container = guestLabel(inside.place.container)
   return inside.run('read the backup signing key', `[ ! -e ${remote} ] || cat ${remote}`).andThen((read) => {
-    const deployed = read === '' && keepsOwnPrivate ? randomBytes(32).toString('base64url') : read
+    const deployed = read || printed || (keepsOwnPrivate ? randomBytes(32).toString('base64url') : '')
     const own = fs.existsSync(local) ? fs.readFileSync(local, 'utf8').trim() : undefined
     if (deployed === '') {
       if (own !== undefined && !KEY.test(own)) return damaged(local)

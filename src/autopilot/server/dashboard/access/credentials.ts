@@ -6,6 +6,7 @@ import type {AppEnvironment} from '../../../../config/locations.js'
 import {replaceFile} from '../../../../config/replace-file.js'
 import {fail, failure, type Failure} from '../../../../domain/failure.js'
 import {homelab, prose} from '../../../../domain/text/advice.js'
+import {credentialFolder} from '../../../core/secret-paths.js'
 import {hashOf, SCOPES, type Credentials, type AccessScope, type Token} from './scopes.js'
 
 const SECRET = /^[\w-]{43}$/
@@ -212,7 +213,7 @@ export class CredentialFiles implements Credentials {
 
 /** Returns the dashboard token of a state folder, and never creates one. Fails with `permission` if its file is missing or unsafe. */
 export function readDashboardToken(folder: string, uid: number | undefined): Result<string, Failure> {
-  const file = path.join(folder, DASHBOARD)
+  const file = path.join(credentialFolder(folder), DASHBOARD)
   const token = Result.fromThrowable(readPrivateFile)(file, uid).unwrapOr(undefined) ?? ''
   if (SECRET.test(token)) return ok(token)
   return fail('permission', `cannot use the dashboard token: ${file} is missing, damaged or not private to this user`, {

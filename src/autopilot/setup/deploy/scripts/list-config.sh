@@ -18,6 +18,10 @@ print_file() {
   printf '%s %s %s\n' "$kind" "$content" "$file"
 }
 
+if [ ! -e "$folder" ]; then
+  echo end
+  exit
+fi
 cd "$folder" || exit 1
 for top in "$AUTOPILOT_FILE" services.d plugins.d secrets; do
   [ -e "$top" ] || [ -L "$top" ] || continue

@@ -1,5 +1,5 @@
-# Brings back the state and the signing key that deploy --remove has saved. The state gets its name last, so that a
-# partly unpacked one is never used, and the next run tries again.
+# Brings back the state, the signing key and the dashboard's tokens that deploy --remove has saved. The state gets its
+# name last, so that a partly unpacked one is never used, and the next run tries again.
 #
 # Arguments: the archive, the state folder, the config folder
 # Output: none
@@ -18,6 +18,10 @@ tar -C "$new" -xzf "$archive"
 mkdir -p -m 700 "$config/secrets"
 if [ -e "$key" ]; then
   cp -p "$key" "$config/secrets/"
+fi
+
+if [ -d "$new$config-dashboard" ]; then
+  cp -a "$new$config-dashboard" "${config%/*}/"
 fi
 
 mv "$new$state" "$state"

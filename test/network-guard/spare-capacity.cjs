@@ -7,9 +7,11 @@ const MIN_REAL_DISK_BYTES = 4 * 2 ** 30
 
 os.freemem = () => os.totalmem() / 2
 
-const {statfsSync} = fs
-fs.statfsSync = (...args) => {
-  const stats = statfsSync(...args)
+function withSpareCapacity(stats) {
   if (stats.blocks * stats.bsize >= MIN_REAL_DISK_BYTES) stats.blocks = stats.bavail
   return stats
 }
+
+const [{statfsSync}, {statfs}] = [fs, fs.promises]
+fs.statfsSync = (...args) => withSpareCapacity(statfsSync(...args))
+fs.promises.statfs = (...args) => statfs(...args).then(withSpareCapacity)

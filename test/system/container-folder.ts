@@ -119,8 +119,9 @@ exec env -i ${variables.join(' ')} PATH="$PATH" chroot ${root} "$@"`,
           Object.values(after?.config ?? {})
             .join()
             .includes(`mp=${SECRETS_VOLUME}`)
-        )
+        ) {
           attach()
+        }
       })
     },
     shell: (script) => execFileSync('chroot', [root, 'sh', '-ec', script], {encoding: 'utf8'}).trim(),

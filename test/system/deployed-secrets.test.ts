@@ -18,7 +18,7 @@ describeAsRoot("a deployed autopilot's secrets", function () {
   const read = (name: string): string => home.container.read(`/root/.config/${name}`).trim()
   const logins = (): string[] => [
     read('homelab/secrets/cluster'),
-    home.container.read('/root/.ssh/id_ed25519.pub').trim(),
+    home.container.shell('cat /root/.ssh/id_ed25519.pub'),
   ]
   const authorizedKeys = (): string => home.docker.run('cat', at('host/ops/.ssh/authorized_keys'))
   const keyOf = (line: string): string => line.split(' ')[1]!
@@ -104,6 +104,7 @@ describeAsRoot("a deployed autopilot's secrets", function () {
   })
 
   it("the kit's commands bring all of them back from the encrypted bundle, on a new laptop", async () => {
+    await home.homelab(`homelab proxmox job create ${VMID} --storage nas --schedule yearly`)
     await home.homelab(`homelab proxmox backup run ${VMID} --storage nas`)
     const rewindContainer = home.container.backUp()
     const {stdout: kit} = await home.homelab('homelab autopilot recovery-kit --yes')

@@ -15,7 +15,10 @@ export interface DiskSpace {
  * @throws if the folder does not exist, or cannot be reached
  */
 export function diskSpace(folder: string): DiskSpace {
-  const {bavail, blocks, bsize, ffree, files} = fs.statfsSync(folder)
+  return spaceOf(fs.statfsSync(folder))
+}
+
+export function spaceOf({bavail, blocks, bsize, ffree, files}: fs.StatsFs): DiskSpace {
   return {
     freeBytes: blocks === 0 ? Infinity : bavail * bsize,
     totalBytes: blocks * bsize,

@@ -97,8 +97,9 @@ describe('a deployed autopilot with a backup disk', () => {
     const key = lab.container.read('secrets/backup-key')
     const kit = await runCommand(['autopilot', 'recovery-kit', '--yes'], {configDir: lab.container.path})
 
-    for (const name of fs.readdirSync(lab.container.path))
+    for (const name of fs.readdirSync(lab.container.path)) {
       fs.rmSync(path.join(lab.container.path, name), {recursive: true})
+    }
 
     await lab.resetLaptop()
     expect((await lab.deploy('--adopt', String(VMID))).json().error.hint).to.contain('--kit kit.yaml')

@@ -462,7 +462,9 @@ describe('monitoring of this machine', () => {
     sinon.stub(os, 'platform').callsFake(() => machine.platform)
     sinon.stub(os, 'totalmem').returns(100)
     sinon.stub(os, 'freemem').callsFake(() => machine.availableMemory)
-    sinon.stub(fs, 'statfsSync').callsFake(() => ({bavail: machine.freeBlocks, blocks: 100, bsize: GIB}) as never)
+    sinon
+      .stub(fs.promises, 'statfs')
+      .callsFake(async () => ({bavail: machine.freeBlocks, blocks: 100, bsize: GIB}) as never)
   })
   afterEach(() => sinon.restore())
 

@@ -1,5 +1,6 @@
 /** The daemon's work at the destinations that is no run. A share can go silent at any moment, and block its thread. */
 
+import pLimit from 'p-limit'
 import {allCopyTargets} from '../../backup/due-copies.js'
 import {bundleWarning} from '../../backup/lost-guests.js'
 import {storeExport} from '../../backup/recovery-bundle.js'
@@ -29,7 +30,7 @@ export async function performChore(autopilot: Autopilot, chore: Chore, log: Log)
 /** Performs the daemon's chores, in a worker if any destination is a folder. */
 export class Chores {
   readonly #scans = new Set<string>()
-  #lastExport: Promise<unknown> = Promise.resolve()
+  readonly #inTurn = pLimit(1)
 
   /** @param inWorker if absent, this process performs all chores */
   constructor(
@@ -53,9 +54,7 @@ export class Chores {
 
   /** Stores the recovery bundle. Exports take turns, because jobs that catch up together would find each other's lock. */
   export(signal: AbortSignal): Promise<void> {
-    const done = this.#lastExport.then(() => this.#perform({kind: 'export'}, signal))
-    this.#lastExport = Promise.allSettled([done])
-    return done
+    return this.#inTurn(() => this.#perform({kind: 'export'}, signal))
   }
 
   async #perform(chore: Chore, signal: AbortSignal): Promise<void> {

@@ -151,16 +151,11 @@ function describeValues(values: Readonly<Record<string, string | readonly string
 
 /** Returns the files of a listing as texts, except for plugins. Fails with `refused`. */
 export function listedFiles(listing: string): Result<ConfigFile[], Failure> {
-  const asText = (file: ConfigFile): ConfigFile => ({
-    path: file.path,
-    text: Buffer.from(file.text, 'base64').toString(),
-  })
-  return safeTry(function* () {
-    const files = [...(yield* parseListing(listing)).values()]
-    for (const file of files) if (isSettingsFile(file.path)) yield* parseValues(file)
-
-    return ok(files.map((file) => (file.path.startsWith('plugins.d/') ? file : asText(file))))
-  })
+  const asText = ({path: name, text}: ConfigFile) => ({path: name, text: Buffer.from(text, 'base64').toString()})
+  return parseListing(listing)
+    .map((found) => [...found.values()])
+    .andThrough((files) => Result.combine(files.filter((file) => isSettingsFile(file.path)).map(parseValues)))
+    .map((files) => files.map((file) => (file.path.startsWith('plugins.d/') ? file : asText(file))))
 }
 
 /** Formats files from elsewhere as a listing, so that they pass the same check. */

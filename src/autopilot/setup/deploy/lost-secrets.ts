@@ -3,7 +3,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
-import {parse, parseAllDocuments} from 'yaml'
+import {isMap, isSeq, parseAllDocuments, parseDocument} from 'yaml'
 import {AUTOPILOT_FILE} from '../../../config/autopilot-files.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {formatTime} from '../../../domain/time/format.js'
@@ -99,14 +99,9 @@ function bundledConfig({host}: Rescue, kit: KitContent): ResultAsync<RescuedConf
 
 /** Each login comes with the kit's address, so a forged copy cannot send a password to another server. */
 function withKitLogins(kit: KitContent, copy: readonly ConfigFile[]): RescuedConfig {
-  const main = parse(copy.find(({path: name}) => name === AUTOPILOT_FILE)?.text ?? '', {logLevel: 'silent'}) as
-    | {backup?: {copies?: unknown}; global?: {backup?: {copies?: unknown}}}
-    | undefined
-  const copies = (main?.backup ?? main?.global?.backup)?.copies
-  const names = [
-    PRIMARY,
-    ...(Array.isArray(copies) ? (copies as ({name?: unknown} | null)[]) : []).map((entry) => entry?.name),
-  ]
+  const main = parseDocument(copy.find(({path: name}) => name === AUTOPILOT_FILE)?.text ?? '')
+  const copies = main.getIn(['backup', 'copies']) ?? main.getIn(['global', 'backup', 'copies'])
+  const names = [PRIMARY, ...(isSeq(copies) ? copies.items : []).map((entry) => isMap(entry) && entry.get('name'))]
   const logins = names.flatMap((name, position) => {
     const access = accessesIn(kit).find(({destination, password}) => destination === name && password !== undefined)
     return access === undefined ? [] : [{...resticConfig(access, `kit-${position}`), position}]

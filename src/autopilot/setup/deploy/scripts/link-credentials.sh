@@ -11,8 +11,7 @@ set -e
 umask 077
 mkdir -p "$state" "$folder"
 for name; do
-  [ -e "$state/$name" ] || continue
-  cp -a "$state/$name" "$folder/"
+  [ ! -e "$state/$name" ] || cp -a "$state/$name" "$folder/"
 done
 sync -f "$folder"
 ln -sfn "$folder" "$link"

@@ -18,10 +18,7 @@ print_file() {
   printf '%s %s %s\n' "$kind" "$content" "$file"
 }
 
-if [ ! -e "$folder" ]; then
-  echo end
-  exit
-fi
+[ -e "$folder" ] || exec echo end
 cd "$folder" || exit 1
 for top in "$AUTOPILOT_FILE" services.d plugins.d secrets; do
   [ -e "$top" ] || [ -L "$top" ] || continue

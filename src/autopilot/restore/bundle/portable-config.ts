@@ -87,7 +87,7 @@ export async function portableConfig(
 }
 
 /** Removes the inline secrets from settings files that have no comments or aliases. Secret files stay named. */
-export function withoutSecrets(files: readonly ConfigFile[]): PortableConfig {
+export function strippedSettings(files: readonly ConfigFile[]): PortableConfig {
   const config: PortableConfig = {files: [], lacks: []}
   for (const {path: name, text} of files) {
     const texts = parseAllDocuments(text).map((document, index) => {

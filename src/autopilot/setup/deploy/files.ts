@@ -20,7 +20,7 @@ import {isWithin} from '../../core/programs/paths.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
 import {realPath} from '../../platforms/files/backup-folders.js'
 import {SECRETS_VOLUME} from '../../platforms/proxmox/secrets-volume.js'
-import {withoutSecrets} from '../../restore/bundle/portable-config.js'
+import {strippedSettings} from '../../restore/bundle/portable-config.js'
 
 /** The config folder inside the container. */
 export const FOLDER = `${SECRETS_VOLUME}/homelab`
@@ -137,7 +137,7 @@ export function isSettingsFile(name: string): boolean {
 /** Returns what may be in a guest backup of the deployed files. That is what an unencrypted recovery bundle has. */
 export function publicFiles(files: readonly DeployedFile[]): DeployedFile[] {
   const settings = files.filter((file) => isSettingsFile(file.path))
-  const stripped = withoutSecrets(
+  const stripped = strippedSettings(
     settings.map((file) => ({path: file.path, text: Buffer.from(file.content).toString()})),
   )
   const plugins = files.filter((file) => file.path.startsWith('plugins.d/'))

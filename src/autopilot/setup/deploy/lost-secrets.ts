@@ -10,7 +10,7 @@ import {formatTime} from '../../../domain/time/format.js'
 import {recoveryFolder, SIGNING_KEY} from '../../config/load.js'
 import {PRIMARY} from '../../core/settings/target.js'
 import {CONFIG_FILE} from '../../restore/bundle/mappings.js'
-import {withoutSecrets, type ConfigFile} from '../../restore/bundle/portable-config.js'
+import {strippedSettings, type ConfigFile} from '../../restore/bundle/portable-config.js'
 import type {KitContent} from '../../restore/kit/file.js'
 import {accessesIn, isLoginOf, readFirstBundle} from '../../restore/recover/kit-access.js'
 import type {RecoveryHost} from '../../restore/recover/read-bundle.js'
@@ -117,7 +117,7 @@ function withKitLogins(kit: KitContent, copy: readonly ConfigFile[]): RescuedCon
 /** Returns the settings of a config, without those that differ between its copies. */
 function comparable(files: readonly ConfigFile[]): string {
   const settings = files.filter(({path: name}) => isSettingsFile(name))
-  const values = withoutSecrets(settings.toSorted((a, b) => a.path.localeCompare(b.path, 'en'))).files.map(({text}) =>
+  const values = strippedSettings(settings.toSorted((a, b) => a.path.localeCompare(b.path, 'en'))).files.map(({text}) =>
     parseAllDocuments(text).map((document): unknown => document.toJSON()),
   )
   return JSON.stringify(values, (key, value: unknown) => (/_file$|^hypervisor$/.test(key) ? undefined : value))

@@ -1,8 +1,9 @@
 /**
  * The snapshots that the owner made with restic itself. They never enter the catalog, so nothing can count, copy or
- * prune them. Only the commands that ask for them with `withExternal` see them.
+ * prune them. Only the commands and pages that ask for them with `withExternal` see them.
  */
 
+import {failure, type Failure} from '../../domain/failure.js'
 import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {counted} from '../../domain/text/lines.js'
 import {formatDate} from '../../domain/time/format.js'
@@ -22,6 +23,19 @@ const MAX_NOTES = 5
 
 export function isExternalBackup({externalPaths}: Pick<Backup, 'externalPaths'>): boolean {
   return externalPaths !== undefined
+}
+
+/** Nothing is known about what the owner's own snapshot left out, so it must not replace or add to live files. */
+export function externalRefusal(backup: Backup, folder: string, path?: string): Failure {
+  const id = shortBackupId(backup.id)
+  const part = path === undefined ? [] : ['--path', path]
+  return failure(
+    'usage',
+    `snapshot ${id} was not made by the autopilot, so it can only be restored to another folder`,
+    {
+      hint: prose`Use --to: ${homelab`autopilot restore ${backup.service} --backup ${id} ${part} --to ${folder}`}`,
+    },
+  )
 }
 
 /** Returns the paths of a service. Those of a Docker application are known from its newest backup. */

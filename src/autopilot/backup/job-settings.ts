@@ -17,22 +17,31 @@ export function mayConflictWithJob(service: ServiceSettings): boolean {
   return service.backup && isInCluster(service) && (service.schedule ?? service.retention) !== undefined
 }
 
+/** Returns the job that makes the backups of a guest. If the cluster does not answer, the last scan decides. */
+export function currentJob(
+  {catalog, drivers, settings}: Autopilot,
+  service: ServiceSettings,
+  batch: object = {},
+): Promise<OwningJob | undefined> {
+  const target = primaryTarget(settings, service)
+  return drivers
+    .destination(target)
+    .andThen((destination) => destination.owningJob?.(batch) ?? ok(undefined))
+    .unwrapOr(catalog.owningJob(target))
+}
+
 /**
  * Returns a `refused` failure for each of these guests that has its own `schedule` or `retention`, although a job makes
- * its backups. If the cluster does not answer, the last scan decides.
+ * its backups.
  */
 export async function jobConflicts(
-  {catalog, drivers, settings}: Autopilot,
+  autopilot: Autopilot,
   services: readonly ServiceSettings[],
   batch: object = {},
 ): Promise<{readonly target: string; readonly error: Failure}[]> {
   const conflicts = []
   for (const service of services.filter(mayConflictWithJob)) {
-    const target = primaryTarget(settings, service)
-    const job = await drivers
-      .destination(target)
-      .andThen((destination) => destination.owningJob?.(batch) ?? ok(undefined))
-      .unwrapOr(catalog.owningJob(target))
+    const job = await currentJob(autopilot, service, batch)
     if (job !== undefined) conflicts.push({target: service.name, error: conflict(service, job)})
   }
 

@@ -7,7 +7,7 @@ import type {FlagValues} from '../../cli/list-command.js'
 import {isDamageInLog} from '../../domain/backup/damage.js'
 import {defined} from '../../domain/defined.js'
 import {EXIT_CODES, type Failure} from '../../domain/failure.js'
-import {homelab, joinProse, prose, type Advice, type Prose} from '../../domain/text/advice.js'
+import {joinProse, prose, type Advice, type Prose} from '../../domain/text/advice.js'
 import {counted} from '../../domain/text/lines.js'
 import {formatTime} from '../../domain/time/format.js'
 import {momentAt} from '../../domain/time/moment.js'
@@ -15,8 +15,8 @@ import type {GuestRestorePlan} from '../../services/backup/restore.js'
 import {makePlan} from '../../services/operation/plan.js'
 import {isDataLoss} from '../backup/catalog/findings.js'
 import {backupWarnings, isNewer, isTrusted, shortBackupId} from '../backup/catalog/selection.js'
-import {isExternalBackup} from '../backup/external.js'
-import {chooseBackup, copiesOf, heldBackups, knownBackups, targetOf} from '../backup/lookup.js'
+import {externalRefusal, isExternalBackup} from '../backup/external.js'
+import {chooseBackup, copiesOf, heldBackups, knownBackups, skippedWarnings} from '../backup/lookup.js'
 import type {RestoreJob} from '../backup/restore-job.js'
 import {checkPartInPlace, previewRestore} from '../backup/restore-preview.js'
 import {runRestore} from '../backup/restore.js'
@@ -97,17 +97,13 @@ export async function chosenBackup(context: BackupCommand, {withExternal = false
   return withWarnings(context, backup)
 }
 
-/** Names the damaged backups that were passed over for an earlier one. @param before in ms since 1970 */
+/** Prints the `skippedWarnings`. */
 export async function warnAboutSkipped(
   {autopilot, command, service}: Omit<BackupCommand, 'flags'>,
   chosen: Backup,
   before = Infinity,
 ): Promise<void> {
-  for (const backup of knownBackups(autopilot, targetOf(autopilot, service, chosen))) {
-    if (backup.state !== 'damaged' || !isNewer(backup, chosen) || backup.time > before) continue
-
-    await command.warning(`skipped the damaged backup ${shortBackupId(backup.id)} from ${formatTime(backup.time)}`)
-  }
+  for (const warning of skippedWarnings(autopilot, service, chosen, before)) await command.warning(warning)
 }
 
 /** Warns if a backup was made after a loss that is still open, so that it may have the ruined files. */
@@ -161,16 +157,10 @@ export async function backupToRestore(
   return {backup: await withWarnings(context, backup), wasAsked: 'offers' in verdict, folder}
 }
 
-/** Nothing is known about what the owner's own snapshot left out, so it must not replace or add to live files. */
 function refuseExternalInPlace({autopilot, command, flags, service}: RestoreCommand, backup: Backup): void {
   if (!isExternalBackup(backup) || flags.to !== undefined) return
 
-  const id = shortBackupId(backup.id)
-  const part = flags.path === undefined ? [] : ['--path', flags.path]
-  const folder = unusedFolder(autopilot, service, command.runtime.cwd)
-  command.fail('usage', `snapshot ${id} was not made by the autopilot, so it can only be restored to another folder`, {
-    hint: prose`Use --to: ${homelab`autopilot restore ${service.name} --backup ${id} ${part} --to ${folder}`}`,
-  })
+  command.fail(externalRefusal(backup, unusedFolder(autopilot, service, command.runtime.cwd), flags.path))
 }
 
 /** Ends the command if nobody has chosen the backup that would overwrite a service, and it may be the wrong one. */

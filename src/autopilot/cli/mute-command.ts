@@ -1,7 +1,6 @@
 import {asTime} from '../../cli/output/human.js'
-import {homelab, prose} from '../../domain/text/advice.js'
 import type {Autopilot} from '../core/autopilot.js'
-import {EVERYTHING} from '../problems/mutes.js'
+import {ALL_STILL_MUTED, EVERYTHING} from '../problems/mutes.js'
 import {AutopilotCommand} from './command.js'
 
 /** Base class of `autopilot mute` and `autopilot unmute`. */
@@ -49,7 +48,7 @@ export abstract class MuteCommand extends AutopilotCommand {
     if (!mutes.all().has(EVERYTHING)) {
       this.note(wasMuted ? `unmuted alerts for ${name}` : `alerts for ${name} were not muted`)
     } else {
-      await this.warning(prose`all alerts are still muted. To end that: ${homelab`autopilot unmute --all`}`)
+      await this.warning(ALL_STILL_MUTED)
     }
 
     return this.presentMutes(autopilot)

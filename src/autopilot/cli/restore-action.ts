@@ -1,9 +1,11 @@
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {expandHome} from '../../config/locations.js'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {homelab, inSequence, type Advice} from '../../domain/text/advice.js'
 import {backupWarnings, shortBackupId} from '../backup/catalog/selection.js'
 import {problemOf} from '../backup/catalog/verdict.js'
+import {externalRefusal, isExternalBackup} from '../backup/external.js'
 import type {RestoreJob} from '../backup/restore-job.js'
 import {previewRestore} from '../backup/restore-preview.js'
 import type {Autopilot} from '../core/autopilot.js'
@@ -41,14 +43,21 @@ interface TargetChoice extends Pick<ActionPlan, 'effect' | 'fields' | 'hidden' |
   readonly commands: readonly (readonly string[])[]
 }
 
-/** Plans a restore for the dashboard, as `autopilot restore` does. Fails with `usage` for an invalid selection. */
+const MAX_NAMES = 20
+
+/**
+ * Plans a restore for the dashboard, as `autopilot restore` does. Fails with `usage` for an invalid selection.
+ * @param attempt the number in the name that is proposed for a new guest
+ */
 export function planRestoreAction(
   autopilot: Autopilot,
   engine: RestoreEngine,
   service: ServiceSettings,
-  form: Form,
+  typed: Form,
   inPlace: boolean,
+  attempt = 1,
 ): ResultAsync<ActionPlan, Failure> {
+  const form: Form = {as: `${service.name}-restored${attempt === 1 ? '' : `-${attempt}`}`, ...typed}
   const {home, restore} = engine
   const id = form['backup'] || undefined
   const {capabilities} = autopilot.drivers.source(service)
@@ -60,6 +69,7 @@ export function planRestoreAction(
     const {found, gaps, isInDoubt, verdict} = yield* chooseForRestore(autopilot, service, {
       ...scope,
       isExact: true,
+      withExternal: true,
       ...defined({id}),
     })
     const clock = new PageClock(autopilot.timing.now(), autopilot.settings.timeZone)
@@ -75,7 +85,7 @@ export function planRestoreAction(
           text: `Use backup ${index + 1}`,
           reason: `${text}.`,
           page,
-          query: {...form, backup: backup.id, ...(toFolder && {to: ''})},
+          query: {...typed, backup: backup.id, ...(toFolder && {to: ''})},
         })),
         isEmpty: true,
         begin: () => fail('usage', 'no backup is chosen', {hint: 'Go back, and choose one of the backups'}),
@@ -83,6 +93,11 @@ export function planRestoreAction(
     }
 
     const {backup} = verdict
+    const isExternal = isExternalBackup(backup)
+    if (isExternal && target.target === undefined) {
+      return err(externalRefusal(backup, unusedFolder(autopilot, service, home), file))
+    }
+
     const part =
       file === undefined ? undefined : yield* findPart(autopilot, service, backup, {wanted: file, isExact: true})
     const order = {...target, from: backup, ...defined({part})}
@@ -92,21 +107,29 @@ export function planRestoreAction(
       command: restoreCommands([service.name, '--backup', shortBackupId(backup.id)], commands),
       fields: [backupField(clock, found, backup, isInDoubt), ...fields],
     }
-    // An error page would have no field in which to choose another folder.
-    if (plan.isErr() && plan.error.kind === 'no-capacity' && target.target !== undefined) {
-      const text = `${plan.error.message}\nChoose a folder on a larger disk.`
+    const isTaken = plan.isErr() && plan.error.kind === 'already-exists' && target.as !== undefined
+    if (isTaken && typed['as'] === undefined && attempt < MAX_NAMES) {
+      return planRestoreAction(autopilot, engine, service, typed, inPlace, attempt + 1)
+    }
+
+    // An error page would have no field in which to choose another name or folder.
+    if (plan.isErr() && (isTaken || (plan.error.kind === 'no-capacity' && target.target !== undefined))) {
+      const text = `${plan.error.message}\nChoose ${isTaken ? 'another name' : 'a folder on a larger disk'}.`
       return ok<ActionPlan>({...shown, text, isEmpty: true, begin: () => err(plan.error)})
     }
 
     const {confirmation, missing, text, warnings} = yield* plan
     const isEmpty = missing?.folders.length === 0
+    const ofBackup = [...backupWarnings(backup, autopilot.timing.now()), ...warnings]
     return ok({
       ...shown,
       text,
       // The files of a running application change constantly, so their list could never be confirmed in time.
       ...(capabilities.startsService && {comparedText: String(text).split('\n')[0]!}),
-      warnings: [...gaps, ...verdict.warnings, ...backupWarnings(backup, autopilot.timing.now()), ...warnings],
-      alternatives: alternativesTo(order, capabilities, isEmpty, id),
+      warnings: [...gaps, ...verdict.warnings, ...ofBackup],
+      // The form names its backup, so the warnings about how that was chosen do not come again.
+      comparedWarnings: [...verdict.doubts.map(({message}) => message), ...ofBackup],
+      alternatives: isExternal ? [] : alternativesTo(order, capabilities, isEmpty, id),
       isEmpty,
       ...(confirmation !== undefined && {answer: confirmation.name ?? service.name}),
       begin: () => restore(service, order),
@@ -191,7 +214,7 @@ function targetOf(
 ): Result<TargetChoice, Failure> {
   const {capabilities} = autopilot.drivers.source(service)
   const {asNewGuest, partInPlace} = capabilities
-  const {as = `${service.name}-restored`, to} = form
+  const {as = '', to} = form
   if (asNewGuest) {
     return ok({
       target: {inPlace: false, ...(as !== '' && {as})},
@@ -205,13 +228,15 @@ function targetOf(
 
   const host = folderHost(service, capabilities)
   const label = host === undefined ? 'Folder on this machine' : 'HOST:DIR, or a folder on this machine'
-  return resolveTarget(to || unusedFolder(autopilot, service, home), host, home).map((folder) => ({
-    target: {inPlace: false, target: folder},
-    commands: [['--to', folder]],
-    label: 'Restore to a folder',
-    effect: 'The backup is restored to a new folder, and the current data stays unchanged.',
-    fields: [{name: 'to', label, value: folder}],
-  }))
+  return resolveTarget(to ? expandHome(to, home) : unusedFolder(autopilot, service, home), host, home).map(
+    (folder) => ({
+      target: {inPlace: false, target: folder},
+      commands: [['--to', folder]],
+      label: 'Restore to a folder',
+      effect: 'The backup is restored to a new folder, and the current data stays unchanged.',
+      fields: [{name: 'to', label, value: folder}],
+    }),
+  )
 }
 
 function missingFiles(paths: readonly string[]): Result<TargetChoice, Failure> {

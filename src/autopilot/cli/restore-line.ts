@@ -3,6 +3,7 @@ import {Flags} from '@oclif/core'
 import {textFlag} from '../../cli/flags.js'
 import type {FlagValues} from '../../cli/list-command.js'
 import {overcommitDataFlag} from '../../cli/placement-flags.js'
+import {expandHome} from '../../config/locations.js'
 import {defined} from '../../domain/defined.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {homelab, joinProse, type Advice} from '../../domain/text/advice.js'
@@ -58,4 +59,9 @@ export function fileFlagFailure(failed: Failure, file: string, service: string):
   const hint = `To restore that file, use --path instead of --file: ${shellLine(['restore', service, '--path', file])}`
   if (/\.(?:json|ya?ml)$/.test(file)) return {...failed, hint: joinProse([failed.hint, hint], '\n')}
   return failure('usage', `--file selects the config file of the autopilot, but ${file} is not one`, {hint})
+}
+
+/** No shell expands the `~` in `--to=~/out`. */
+export function withHomeExpanded<Flags extends {readonly to?: string | undefined}>(flags: Flags, home: string): Flags {
+  return flags.to === undefined ? flags : {...flags, to: expandHome(flags.to, home)}
 }

@@ -4,6 +4,7 @@ import type {Autopilot} from '../core/autopilot.js'
 import type {Activity} from '../core/drivers/hypervisor.js'
 import type {NextStep} from '../core/settings/notification.js'
 import {STOP, hasDeclaredStop} from '../core/state/declared-stop.js'
+import {recentStart} from '../core/state/recent-start.js'
 import type {ValueStore} from '../core/state/stored-value.js'
 
 /** True for the service types that people also stop with their own tools, as with `docker compose down`. */
@@ -48,6 +49,13 @@ export async function reviewStop(
   // Another process may have stopped the service again in the meantime.
   if (hasRun && STOP.get(state, service)?.at === stop.at) endStop(state, service)
   return hasDeclaredStop(state, service)
+}
+
+/** True if a service has just been started, and its platform confirms that it runs. */
+export async function runsSinceStart(autopilot: Autopilot, service: string): Promise<boolean> {
+  const {state, timing} = autopilot
+  if (recentStart(state, service, timing.now()) === undefined) return false
+  return (await readActivity(autopilot, service))?.isRunning === true
 }
 
 async function readActivity(autopilot: Autopilot, name: string): Promise<Activity | undefined> {

@@ -1,7 +1,7 @@
 import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import {CLOCK_TOLERANCE_MS} from '../../domain/time/clock.js'
-import {DAY_MS, formatDuration} from '../../domain/time/duration.js'
+import {DAY_MS} from '../../domain/time/duration.js'
 import {
   highestSeverity,
   kindOfEvent,
@@ -10,6 +10,7 @@ import {
   type Phase,
   type GoodNewsEvent,
 } from '../core/settings/notification.js'
+import {howOften, UNSTABLE_COUNT} from '../problems/flapping.js'
 import {severityOf, type Closing, type Occurrence} from '../problems/problem.js'
 
 /** A problem as one channel sees it. */
@@ -44,11 +45,6 @@ interface AlertRules {
   timeText(time: number): string
 }
 
-/**
- * If a problem recurs this many times within the alert cooldown (the minimum time between alerts), a single "unstable"
- * alert is sent instead of one each time.
- */
-const UNSTABLE_COUNT = 3
 /**
  * A problem may end before its alert could be sent. It is then reported afterwards, unless it began more than this many
  * ms ago.
@@ -104,8 +100,9 @@ export function dueMessage(
   const wasFlapping = knownPhase === 'unstable' && parts.length === 1
   const isFlapping = !first.isUnstable && ((recent.length >= UNSTABLE_COUNT && !newest.isSuppressed) || wasFlapping)
   if (isFlapping && now - (closed ?? first).at < quietPeriodMs(cooldownMs)) {
-    const often = `${recent.length} times in ${formatDuration((now - (recent[0] ?? now)) / 1000)}`
-    return knownPhase === 'unstable' ? undefined : alert('unstable', occurrences, [`${title} ${often}`, ...texts])
+    return knownPhase === 'unstable'
+      ? undefined
+      : alert('unstable', occurrences, [howOften(title, recent, now), ...texts])
   }
 
   if (closed !== undefined) {

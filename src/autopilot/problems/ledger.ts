@@ -3,7 +3,7 @@ import {compact} from '../../domain/compact.js'
 import {CLOCK_TOLERANCE_MS} from '../../domain/time/clock.js'
 import {DAY_MS} from '../../domain/time/duration.js'
 import type {Database} from '../core/state/database.js'
-import {hasDeclaredStop} from '../core/state/declared-stop.js'
+import {hasDeclaredStop, STOP} from '../core/state/declared-stop.js'
 import type {ValueStore} from '../core/state/stored-value.js'
 import {EVERYTHING, Mutes} from './mutes.js'
 import {audibleOccurrences, changedAt, severityOf, type Ending, type Problem, type Report} from './problem.js'
@@ -83,6 +83,22 @@ export class Ledger {
   /** Returns closed problems, newest first. */
   history(limit: number): Problem[] {
     return this.records.closed(limit)
+  }
+
+  /** Returns the problems of a kind of subject that have ended after a time, oldest first. */
+  endedSince(kind: SubjectId['kind'], time: number): Problem[] {
+    return this.records.closedSince(kind, time)
+  }
+
+  /** Returns the outages that `open` leaves out, as if the stop of their service had closed them. */
+  endedByStop(): Problem[] {
+    return this.records
+      .open()
+      .filter((problem) => this.isIntended(problem))
+      .map((problem) => {
+        const {at} = STOP.get(this.values, problem.subject.key)!
+        return {...problem, closed: {at, text: 'the service was stopped on purpose'}}
+      })
   }
 
   /** Returns the latest thread of a subject, oldest first. */

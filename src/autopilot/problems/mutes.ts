@@ -1,7 +1,10 @@
+import {homelab, prose} from '../../domain/text/advice.js'
 import type {Database} from '../core/state/database.js'
 
 /** Stands in place of a name in the mute that covers all problems. */
 export const EVERYTHING = '*'
+
+export const ALL_STILL_MUTED = prose`all alerts are still muted. To end that: ${homelab`autopilot unmute --all`}`
 
 /** The mutes that the owner has set, by the name of a service or another subject. `Ledger.mutedUntil` applies them. */
 export class Mutes {

@@ -20,6 +20,11 @@ export class ProblemRecords {
     return this.select('where closed_at is not null order by closed_at desc, id desc limit ?', limit)
   }
 
+  /** Returns the problems of a kind of subject that were closed after a time, oldest first. */
+  closedSince(kind: SubjectId['kind'], time: number): Problem[] {
+    return this.select('where kind = ? and closed_at > ? order by id', kind, time)
+  }
+
   ofService(service: string): Problem[] {
     return this.select("where iif(json_valid(problem), problem ->> '$.subject.service', null) = ?", service)
   }

@@ -14,7 +14,7 @@ import {
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {restoreGuestFile} from '../../autopilot/cli/guest-file.js'
 import {putBackMissing} from '../../autopilot/cli/missing-files.js'
-import {fileFlagFailure, placeFlags, restoreLine} from '../../autopilot/cli/restore-line.js'
+import {fileFlagFailure, placeFlags, restoreLine, withHomeExpanded} from '../../autopilot/cli/restore-line.js'
 import type {ChosenRestore} from '../../autopilot/cli/restore-questions.js'
 import {checkLinux} from '../../autopilot/core/programs/system.js'
 import {folderHost, isHostFolder, resolveTarget} from '../../autopilot/core/settings/host-folder.js'
@@ -71,7 +71,7 @@ export default class AutopilotRestore extends AutopilotCommand {
     // A Proxmox guest is restored by its node, so this machine's system does not matter.
     if (!isInCluster(service)) this.unwrap(checkLinux(this.runtime.platform, 'restore'))
 
-    const flags = {...typed, ...chosen}
+    const flags = withHomeExpanded({...typed, ...chosen}, this.environment.home)
     const commandFor = ({id}: Backup, to = flags.to): Advice =>
       restoreLine(service.name, id, {...flags, to}, this.runtime.cwd)
     const context = {command: this, autopilot: await this.open(), service, flags, commandFor}

@@ -1,10 +1,17 @@
 import {Args} from '@oclif/core'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
-import {runHistory, runSteps, type StepRow} from '../../autopilot/core/runs/history.js'
+import {
+  remarksText,
+  runHistory,
+  runSteps,
+  stepRemarks,
+  WAITING_TEXTS,
+  type StepRow,
+} from '../../autopilot/core/runs/history.js'
 import {stepOutput} from '../../autopilot/core/runs/output.js'
 import {countFlag, listFlags} from '../../cli/flags.js'
 import {asTime} from '../../cli/output/human.js'
-import {joinProse, prose, type Prose} from '../../domain/text/advice.js'
+import {joinProse, prose} from '../../domain/text/advice.js'
 
 export default class AutopilotRuns extends AutopilotCommand {
   static override summary = 'List the history of runs, or show the details of one run.'
@@ -27,15 +34,7 @@ export default class AutopilotRuns extends AutopilotCommand {
     const {state} = await this.open()
     if (args.run !== undefined) {
       const steps = this.unwrap(runSteps(state, args.run))
-      const hints: Prose[] = []
-      for (const {result, service} of steps) {
-        if (result?.hint) hints.push(prose`${service}: ${result.hint as Prose}`)
-
-        for (const {id, message} of result?.findings ?? []) hints.push(`${service}: finding ${id}: ${message}`)
-
-        for (const note of result?.notes ?? []) hints.push(prose`${service}: ${note}`)
-      }
-
+      const hints = steps.flatMap((step) => stepRemarks(step).map((remark) => prose`${step.service}: ${remark}`))
       // Print the hints when the command closes, so that they appear below the table.
       if (this.format === 'table' && hints.length > 0) this.onClose(() => this.note(joinProse(['', ...hints], '\n')))
 
@@ -54,7 +53,10 @@ export default class AutopilotRuns extends AutopilotCommand {
       })
     }
 
-    return this.present(runHistory(state, flags.limit), {
+    const runs = runHistory(state, flags.limit)
+    const rows = runs.map((run) => ({...run, note: run.waitsFor ? WAITING_TEXTS[run.waitsFor] : remarksText(run)}))
+    return this.present(runs, {
+      rows,
       columns: [
         {key: 'run', whole: true},
         {key: 'kind'},
@@ -63,6 +65,7 @@ export default class AutopilotRuns extends AutopilotCommand {
         {key: 'ok', align: 'right'},
         {key: 'failed', align: 'right'},
         {key: 'open', align: 'right'},
+        {key: 'note', default: rows.some(({note}) => note !== undefined)},
       ],
       nameKey: 'run',
       empty: 'no runs yet',

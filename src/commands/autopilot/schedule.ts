@@ -1,6 +1,6 @@
 import {Args, Flags} from '@oclif/core'
 import {ok, type Result} from 'neverthrow'
-import {jobConflicts} from '../../autopilot/backup/job-settings.js'
+import {currentJob, jobConflicts} from '../../autopilot/backup/job-settings.js'
 import {frequentBackupNotes, mayKeepLess, retentionLosses} from '../../autopilot/backup/retention-losses.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {replaceSetting} from '../../autopilot/config/insert.js'
@@ -14,6 +14,7 @@ import {
 } from '../../autopilot/config/save.js'
 import {withServiceSchedule} from '../../autopilot/config/service-schedule.js'
 import type {ServiceSettings} from '../../autopilot/core/settings/settings.js'
+import {isInCluster} from '../../autopilot/core/settings/target.js'
 import {confirm} from '../../cli/change.js'
 import {confirmFlags} from '../../cli/flags.js'
 import type {Failure} from '../../domain/failure.js'
@@ -29,6 +30,8 @@ interface ScheduleResult {
   readonly service?: string
   /** With `--service`: true if the service follows `backup.schedule`. */
   readonly isDefault?: boolean
+  /** With `--service`: the Proxmox job that backs up the guest. `schedule` and `timeZone` are then those of the job. */
+  readonly job?: string
   /** Without `--service`: the services that have a schedule of their own, if any. */
   readonly services?: readonly {readonly service: string; readonly schedule: string}[]
 }
@@ -104,14 +107,21 @@ export default class AutopilotSchedule extends AutopilotCommand {
     const changed = own !== service.schedule
     const file = fileWithService(configFile, service.name) ?? configFile
     if (changed) await this.save(file, (text) => withServiceSchedule(text, service, own), yes)
+
+    const job = isInCluster(service) && service.backup ? await currentJob(await this.reader(), service) : undefined
     return {
       file,
-      schedule: own ?? backup.schedule,
-      timeZone,
+      schedule: job?.schedule ?? own ?? backup.schedule,
+      timeZone: job?.timeZone ?? timeZone,
       changed,
       service: service.name,
-      isDefault: own === undefined,
+      isDefault: own === undefined && job === undefined,
+      ...(job && {job: job.id}),
     }
+  }
+
+  private async reader() {
+    return this.openWith(await this.settingsWithGuests(), 'read')
   }
 
   private async checkSchedulable(service: ServiceSettings): Promise<void> {
@@ -121,7 +131,7 @@ export default class AutopilotSchedule extends AutopilotCommand {
       })
     }
 
-    const [conflict] = await jobConflicts(await this.openWith(await this.settingsWithGuests(), 'read'), [service])
+    const [conflict] = await jobConflicts(await this.reader(), [service])
     if (conflict !== undefined) this.fail(conflict.error)
   }
 
@@ -162,10 +172,10 @@ export default class AutopilotSchedule extends AutopilotCommand {
   }
 }
 
-function scheduleText({isDefault, schedule, service, services = [], timeZone}: ScheduleResult): string {
+function scheduleText({isDefault, job, schedule, service, services = [], timeZone}: ScheduleResult): string {
   const subject = service === undefined ? '' : ` of ${service}`
   return [
-    `backup schedule${subject}: ${schedule} (${timeZone})${isDefault ? ', from backup.schedule' : ''}`,
+    `backup schedule${subject}: ${schedule} (${timeZone})${isDefault ? ', from backup.schedule' : ''}${job ? `, by job ${job}` : ''}`,
     ...services.map((own) => `backup schedule of ${own.service}: ${own.schedule}`),
   ].join('\n')
 }

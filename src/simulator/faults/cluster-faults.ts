@@ -61,6 +61,7 @@ export async function applyFault(ground: FaultGround, fault: ClusterFault): Prom
     // rollbacks, backups and updates check for these faults themselves
     case 'foreign-snapshot':
     case 'leftover-snapshot':
+    case 'needs-reboot':
     case 'bad-update': {
       guestOf(world, fault.vmid)
       break
@@ -174,6 +175,7 @@ export async function undoFault(ground: FaultGround, fault: ClusterFault): Promi
     case 'foreign-snapshot':
     case 'leftover-snapshot':
     case 'root-squash':
+    case 'needs-reboot':
     case 'bad-update': {
       break
     }

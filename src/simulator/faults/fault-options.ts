@@ -69,6 +69,7 @@ const KINDS: Readonly<Record<FaultKind, {readonly needs?: readonly Option[]; rea
   'agent-hang': {needs: ['vmid']},
   'guest-disk-full': {needs: ['vmid']},
   'bad-update': {needs: ['vmid']},
+  'needs-reboot': {needs: ['vmid']},
   'foreign-snapshot': {needs: ['vmid']},
   'leftover-snapshot': {needs: ['vmid']},
   'root-squash': {needs: ['storage']},

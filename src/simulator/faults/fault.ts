@@ -64,6 +64,8 @@ export type ClusterFault =
   | {readonly kind: 'guest-disk-full'; readonly vmid: number}
   /** The next package update breaks a guest, until it is rolled back or restored. */
   | {readonly kind: 'bad-update'; readonly vmid: number}
+  /** Package updates leave `/run/reboot-required` in a guest, until its next start. */
+  | {readonly kind: 'needs-reboot'; readonly vmid: number}
   /** Another tool has taken the newest snapshot of the guest's ZFS volumes, which blocks rollbacks. */
   | {readonly kind: 'foreign-snapshot'; readonly vmid: number}
   /** The LVM-thin snapshot of an earlier backup still exists, which fails a container's backups in snapshot mode. */

@@ -258,6 +258,8 @@ export interface SystemState {
   readonly isAppUpdated?: boolean
   /** True after an update with the fault `bad-update`: all commands fail, and no port answers. */
   readonly isBroken?: boolean
+  /** The `startedAt` of the run in which an update has asked for a reboot. */
+  readonly rebootAskedIn?: number | undefined
   /** What goes wrong when the guest is started from this disk. */
   readonly bootFault?: BootFault
   /** A finished update job of the autopilot, until its folder is deleted. */

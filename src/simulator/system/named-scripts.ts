@@ -7,7 +7,7 @@ import {failedUnits, restartingUnits} from './boot.js'
 import {hasCloudInit, resultFile, seedStatusFile} from './cloud-init/status.js'
 import {systemOf} from './disk.js'
 import {type CommandResult, failed, scriptOf, success} from './shell.js'
-import {listUpdates, pollUpdateJob, removeUpdateJob, startUpdateJob} from './updates.js'
+import {listUpdates, needsReboot, pollUpdateJob, removeUpdateJob, startUpdateJob} from './updates.js'
 
 /** The error of every program in a guest that a bad update has broken. */
 export const BROKEN = 'error while loading shared libraries: libc.so.6: invalid ELF header'
@@ -46,7 +46,7 @@ const HANDLERS: Readonly<
   'list-units': listUnits,
   'list-updates': ({guest, script, variant, world}) =>
     variant === 'apt' ? listUpdates(world, guest.vmid, script) : undefined,
-  'needs-reboot': () => success('no\n'),
+  'needs-reboot': ({guest, world}) => success(needsReboot(world, guest.vmid) ? 'yes\n' : 'no\n'),
   'poll-update-job': ({args: [folder = ''], guest, world}) => pollUpdateJob(world, guest.vmid, folder),
   'remove-update-job': ({args: [folder = ''], guest, world}) => removeUpdateJob(world, guest.vmid, folder),
   'show-units': () => success(),

@@ -34,8 +34,13 @@ export function startUpdateJob(world: World, vmid: number, folder: string, scrip
   const {after = '', before = '', changes, exitCode, log} = runJob(world, vmid, script)
   const logBytes = Buffer.from(log).toString('latin1')
   const report = `${exitCode}\n${before}=== left\n${after}=== log\n${logBytes}`
-  const breaksGuest = changes !== undefined && hasBadUpdateFault(world, vmid)
-  changeSystem(world, vmid, {...changes, job: {folder, report, breaksGuest}})
+  const breaksGuest = changes !== undefined && hasFault(world, vmid, 'bad-update')
+  const asksForReboot = changes !== undefined && hasFault(world, vmid, 'needs-reboot')
+  changeSystem(world, vmid, {
+    ...changes,
+    ...(asksForReboot && {rebootAskedIn: startOf(world, vmid)}),
+    job: {folder, report, breaksGuest},
+  })
   return success()
 }
 
@@ -52,9 +57,16 @@ export function removeUpdateJob(world: World, vmid: number, folder: string): Com
   return success()
 }
 
-function hasBadUpdateFault(world: World, vmid: number): boolean {
+export function needsReboot(world: World, vmid: number): boolean {
+  const {rebootAskedIn} = systemOf(world, vmid)
+  return rebootAskedIn !== undefined && rebootAskedIn === startOf(world, vmid)
+}
+
+const startOf = (world: World, vmid: number): number | undefined => world.store.of('guests').get(vmid)?.run?.startedAt
+
+function hasFault(world: World, vmid: number, kind: 'bad-update' | 'needs-reboot'): boolean {
   const faults = [...world.store.of('faults').values()]
-  return faults.some(({spec}) => spec.kind === 'bad-update' && spec.vmid === vmid)
+  return faults.some(({spec}) => spec.kind === kind && spec.vmid === vmid)
 }
 
 function runJob(world: World, vmid: number, script: string): JobResult {

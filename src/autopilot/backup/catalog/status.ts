@@ -13,9 +13,11 @@ import type {ServiceSettings} from '../../core/settings/settings.js'
 import {copyTargets, isInCluster} from '../../core/settings/target.js'
 import {isPlaceholder, type StoredFinding, type Condition} from '../../core/state/catalog-records.js'
 import {hasDeclaredStop} from '../../core/state/declared-stop.js'
+import {isStarting} from '../../core/state/recent-start.js'
 import type {AutopilotState, ServiceStep} from '../../core/state/state.js'
 import {pushServices} from '../../monitoring/checks/push.js'
 import {lastReport, type LastReport} from '../../monitoring/checks/reports.js'
+import {flappingServices, type Flapping} from '../../problems/flapping.js'
 import type {Problem} from '../../problems/problem.js'
 import {isChannel, serviceSubject} from '../../problems/subject.js'
 import type {AuditedGuest} from './audited.js'
@@ -91,6 +93,8 @@ export interface ServiceStatus {
   readonly checkedAt?: string
   /** Set while the service keeps failing or crashing without being down. `health` has only its last result. */
   readonly isUnstable?: true
+  /** Set from `autopilot start` until the first passed check, for at most two minutes. */
+  readonly isStarting?: true
   /** The certificates that expire soon. They do not affect `state`. */
   readonly certificateWarnings?: readonly string[]
   /** The notification channels whose last delivery failed. They concern every service, and do not affect `state`. */
@@ -132,6 +136,7 @@ interface Records {
   readonly findings: readonly StoredFinding[]
   readonly tests: Parameters<typeof testHistory>[2]
   readonly open: readonly Problem[]
+  readonly flapping: readonly Flapping[]
   readonly alertWarnings: readonly Prose[]
   readonly pushServices: readonly string[]
 }
@@ -156,6 +161,7 @@ export function serviceStatus(
     findings: catalog.openFindings(),
     tests: view.testRecord?.list(),
     open,
+    flapping: flappingServices(state.ledger, settings.cooldownMs, now),
     pushServices: pushServices(settings),
     alertWarnings: open.filter(({subject}) => isChannel(subject)).map((problem) => channelWarning(problem)),
   }
@@ -171,6 +177,7 @@ function statusOf(view: TestView, service: ServiceSettings, records: Records): S
   const certificates = open.filter(({subject}) => subject.kind === 'certificate')
   const unstable = open.find(({isUnstable, subject}) => isUnstable && subject.kind === 'service')
   const instability = unstable && outageText(unstable, health)
+  const flapping = healthState === 'stopped' ? undefined : records.flapping.find(({service}) => service === name)
   const {current, latest} = testHistory(view, service, records.tests)
   const update = readUpdateFacts(view, service, health, records.now)
 
@@ -184,6 +191,7 @@ function statusOf(view: TestView, service: ServiceSettings, records: Records): S
     failedTest(service, current, facts),
     ...backupProblems(state, service, facts),
     ...open.map((problem) => outageText(problem, health)),
+    flapping && `unstable: ${flapping.text}`,
     omissionText(facts),
   ])
   const backupDoubt = whyUnchecked(facts)
@@ -201,7 +209,8 @@ function statusOf(view: TestView, service: ServiceSettings, records: Records): S
     ...testStatus(current, latest, facts.savedAt),
     ...backupDetails(facts, records.now),
     ...muteOf(state, name),
-    ...(instability !== undefined && {isUnstable: true}),
+    ...((instability ?? flapping) !== undefined && {isUnstable: true}),
+    ...(healthState && healthState !== 'up' && isStarting(state, name, records.now) && {isStarting: true}),
     ...defined({
       updates: (service.update && records.updates.get(name))?.filter((found) => found.state === undefined).length,
       updateWarning: update.warning,
@@ -331,7 +340,9 @@ function muteOf({ledger}: AutopilotState, service: string): Pick<ServiceStatus, 
 }
 
 /** Returns the health to show. That of an unstable service would alternate between `up` and `failing`. */
-export function healthText({health, isUnstable}: Pick<ServiceStatus, 'health' | 'isUnstable'>): string | undefined {
+export function healthText(status: Pick<ServiceStatus, 'health' | 'isStarting' | 'isUnstable'>): string | undefined {
+  const {health, isUnstable} = status
+  if (status.isStarting) return 'starting'
   if (health === 'waiting') return AWAITS_REPORT
   return isUnstable && (health === undefined || health === 'up' || health === 'failing') ? 'unstable' : health
 }

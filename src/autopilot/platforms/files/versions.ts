@@ -1,13 +1,15 @@
 /** Finds the different versions of a file or folder in the backups of a service. Reads only their file lists. */
 
 import {createHash} from 'node:crypto'
-import {ok, safeTry, type ResultAsync} from 'neverthrow'
+import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import {shortBackupId} from '../../backup/catalog/selection.js'
-import {gapWarning, searchBackups} from '../../backup/lookup.js'
+import {isExternalBackup} from '../../backup/external.js'
+import {gapWarning, listBackups, searchBackups} from '../../backup/lookup.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
+import {targetsOf} from '../../core/settings/target.js'
 import type {Backup} from '../../core/state/catalog-records.js'
 import {listFiles} from './restore-part.js'
 
@@ -27,24 +29,28 @@ export interface Versions {
   readonly warnings: readonly string[]
 }
 
-/**
- * Lists the versions of an absolute path. Returns the failures of `searchBackups`.
- * @param isLast ends the search early, because each backup takes a request
- */
+interface VersionOptions {
+  /** Ends the search early, because each backup takes a request. */
+  readonly isLast?: (version: Version) => boolean
+  /** True to continue with the snapshots that the owner made with restic itself. */
+  readonly withExternal?: boolean
+}
+
+/** Lists the versions of an absolute path. Returns the failures of `searchBackups`, unless the owner has snapshots. */
 export function findVersions(
   autopilot: Autopilot,
   service: ServiceSettings,
   path: string,
-  isLast: (version: Version) => boolean = () => false,
+  {isLast, withExternal}: VersionOptions = {},
 ): ResultAsync<Versions, Failure> {
   return safeTry(async function* () {
-    const {found, newest, unsearched} = yield* searchBackups(autopilot, service)
-    const isAsTrusted = ({from, isUnauthenticated, state}: Backup): boolean =>
-      state !== 'damaged' && from === newest.from && isUnauthenticated === newest.isUnauthenticated
+    const snapshots = withExternal ? await ownersSnapshots(autopilot, service) : []
+    const {backups, warnings} = yield* trustedBackups(autopilot, service).orElse((failed) =>
+      failed.kind === 'not-found' && snapshots.length > 0 ? ok({backups: [], warnings: [] as string[]}) : err(failed),
+    )
     const searched = new Set<string>()
     const versions: Version[] = []
-    const warnings = unsearched.map(gapWarning)
-    for (const backup of found.filter(isAsTrusted).sort((a, b) => b.time - a.time)) {
+    for (const backup of [...backups, ...snapshots]) {
       if (searched.has(backup.run)) continue
 
       const read = await versionIn(autopilot, service, backup, path)
@@ -58,11 +64,31 @@ export function findVersions(
       if (version === undefined || versions.some(({fingerprint}) => fingerprint === version.fingerprint)) continue
 
       versions.push(version)
-      if (isLast(version)) break
+      if (isLast?.(version)) break
     }
 
     return ok({versions, warnings})
   })
+}
+
+/** Returns the backups that can be trusted as much as the one that a restore would use, newest first. */
+function trustedBackups(autopilot: Autopilot, service: ServiceSettings) {
+  return searchBackups(autopilot, service).map(({found, newest, unsearched}) => {
+    const isAsTrusted = ({from, isUnauthenticated, state}: Backup): boolean =>
+      state !== 'damaged' && from === newest.from && isUnauthenticated === newest.isUnauthenticated
+    return {backups: found.filter(isAsTrusted).sort((a, b) => b.time - a.time), warnings: unsearched.map(gapWarning)}
+  })
+}
+
+async function ownersSnapshots(autopilot: Autopilot, service: ServiceSettings): Promise<Backup[]> {
+  const found: Backup[] = []
+  for (const target of targetsOf(autopilot.settings, service)) {
+    if (target.destination.backup.repository === undefined) continue
+
+    found.push(...(await listBackups(autopilot, target, {withExternal: true}).unwrapOr([])))
+  }
+
+  return found.filter(isExternalBackup).sort((a, b) => b.time - a.time)
 }
 
 /** Returns the version of a path in one backup, or undefined if it has no files there. Fails like `listFiles`. */

@@ -5,7 +5,7 @@ import {leftOutVolumes, staysStopped} from '../../../domain/backup/volume-fates.
 import {volumeLabel} from '../../../domain/backup/volume-text.js'
 import {defined} from '../../../domain/defined.js'
 import type {Failure} from '../../../domain/failure.js'
-import {guestLabel, type Guest} from '../../../domain/guest.js'
+import {commandTopic, guestLabel, type Guest} from '../../../domain/guest.js'
 import {uidOf} from '../../../domain/guest/identity.js'
 import {warnOnFailure} from '../../../domain/minor-failure.js'
 import {withoutHarmlessLines} from '../../../domain/raw-lxc-keys.js'
@@ -287,7 +287,7 @@ function restore(
     }
     const restoring = recovery === undefined ? restoreGuest(attempt) : recoverGuest(attempt, recovery)
     const restored = await restoring
-      .map((guest) => ({...guest, summary: restoredText(guest)}))
+      .map((guest) => ({...guest, summary: summaryOf(guest, request)}))
       // Only the user can attach the volumes, so there is nothing to resume.
       .mapErr((failed): RestoreFailure => (isLackingVolumes(failed) ? {...failed, isPartial: false} : failed))
     // The task may have ended with OK, so the next attempt must not take it for a finished restore.
@@ -359,4 +359,10 @@ function volumeFor(
     })
     return ok({volume: staged, isStaged: true})
   })
+}
+
+function summaryOf(guest: Parameters<typeof restoredText>[0], {inPlace, recovery}: RestoreRequest): Prose {
+  const isIdleCopy = !inPlace && recovery === undefined && guest.status === 'stopped'
+  const start = homelab`proxmox ${commandTopic(guest.type)} start ${guest.vmid}`
+  return isIdleCopy ? prose`${restoredText(guest)}\nto start it: ${start}` : restoredText(guest)
 }

@@ -16,6 +16,7 @@ import {serviceHost} from '../../core/settings/location.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {pinnedSetting} from '../../core/settings/storage-setting.js'
 import {destinationsOf, isInCluster, primaryTarget} from '../../core/settings/target.js'
+import {withoutTestGuests} from '../../platforms/proxmox/test-guests.js'
 import {printedPasswords} from '../kit/printed.js'
 import {currentPaths, fileParts, holdsPath} from './file-parts.js'
 import {guestParts} from './guest-parts.js'
@@ -49,21 +50,25 @@ export async function locateHosts(
 }
 
 /**
- * Returns the guests outside the config file, as services without backups. Templates are left out: a backup of a linked
- * clone is complete.
+ * Returns the guests outside the config file, as services without backups. Templates are left out, because a backup of
+ * a linked clone is complete. So are test guests and restored copies that are not in use.
  */
-export function unlistedServices({settings}: Autopilot, {audited}: AuditFacts): ServiceSettings[] {
-  const isListed = (guest: Guest): boolean => settings.services.some((service) => isGuest(service, guest))
-  return audited
-    .filter(({guest}) => !guest.template && !isListed(guest))
-    .map(({guest}) => ({
-      name: guestNameOrId(guest),
-      type: guest.type === 'qemu' ? 'vm' : 'lxc',
-      vmid: guest.vmid,
-      backup: false,
-      paths: [],
-      exclude: [],
-    }))
+export async function unlistedServices(autopilot: Autopilot, {audited}: AuditFacts): Promise<ServiceSettings[]> {
+  const {restoreTests, services} = autopilot.settings
+  const unlisted = audited
+    .map(({guest}) => guest)
+    .filter((guest) => !guest.template && !services.some((service) => isGuest(service, guest)))
+  const pve = unlisted.length === 0 ? undefined : (await autopilot.cluster()).unwrapOr(undefined)
+  const inUse =
+    pve === undefined ? unlisted : await withoutTestGuests(pve, unlisted, restoreTests.vmids, [], () => true)
+  return inUse.map((guest) => ({
+    name: guestNameOrId(guest),
+    type: guest.type === 'qemu' ? 'vm' : 'lxc',
+    vmid: guest.vmid,
+    backup: false,
+    paths: [],
+    exclude: [],
+  }))
 }
 
 interface Options {

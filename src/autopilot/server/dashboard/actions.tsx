@@ -135,7 +135,7 @@ const actionPath = (c: Context): string => servicePath(c.req.param('name') ?? ''
 function digestOf(plan: ActionPlan, service: ServiceSettings, key: string): string {
   // When hashing an action's preview, ignore numbers in its warnings, such as a node's free memory. They change
   // constantly, so the preview would always look outdated by the time the user confirms it.
-  const warnings = plan.warnings?.map((warning) => String(warning).replaceAll(/[\d.]+/g, ''))
+  const warnings = (plan.comparedWarnings ?? plan.warnings)?.map((warning) => String(warning).replaceAll(/[\d.]+/g, ''))
   const content = JSON.stringify([service, plan.comparedText ?? plan.text, plan.command, plan.answer, warnings])
   return createHmac('sha256', key).update(`plan ${content}`).digest('base64url')
 }

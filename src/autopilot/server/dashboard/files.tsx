@@ -2,9 +2,12 @@ import {Readable} from 'node:stream'
 import type {HttpBindings} from '@hono/node-server'
 import type {Context, Hono} from 'hono'
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
-import {chooseBackup} from '../../backup/lookup.js'
+import {backupWarnings} from '../../backup/catalog/selection.js'
+import {isExternalBackup} from '../../backup/external.js'
+import {gapWarning, searchBackups, skippedWarnings} from '../../backup/lookup.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {findVersions} from '../../platforms/files/versions.js'
@@ -39,7 +42,7 @@ export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showErro
     fresh: Autopilot,
   ): ResultAsync<{verdict: Choice | Question; gaps: readonly string[]; service: ServiceSettings}, Failure> => {
     const id = c.req.query('backup')
-    const request = {paths: [c.req.query('path') || '/'], isExact: true, ...defined({id})}
+    const request = {paths: [c.req.query('path') || '/'], isExact: true, withExternal: true, ...defined({id})}
     return serviceOf(c).asyncAndThen((service) =>
       chooseForRestore(fresh, service, request).map(({gaps, verdict}) => ({verdict, gaps, service})),
     )
@@ -61,14 +64,16 @@ export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showErro
     const {gaps, service, verdict} = found.value
     if ('offers' in verdict) return ask(c, 'files', service, {...verdict, skipped: [...gaps, ...verdict.skipped]})
 
-    const choice = {...verdict, warnings: [...gaps, ...verdict.warnings]}
+    const doubts = backupWarnings(verdict.backup, fresh.timing.now())
+    const choice = {...verdict, warnings: [...gaps, ...verdict.warnings, ...doubts]}
     const opened = await browser.open(fresh, service, choice.backup, c.req.query('path'))
     if (opened.isErr()) return showError(c, opened.error)
 
     const folder = opened.value
     const search = {backup: choice.backup, folder: folder.path, isThorough: c.req.query('search') === 'all'}
     const {partInPlace} = fresh.drivers.source(service).capabilities
-    const deleted = partInPlace && (await findDeleted(fresh, service, search))
+    const canPutFilesBack = partInPlace === true && !isExternalBackup(choice.backup)
+    const deleted = canPutFilesBack ? await findDeleted(fresh, service, search) : undefined
     return show(
       c,
       <FilesPage
@@ -92,7 +97,7 @@ export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showErro
     const {backup} = optionsOf(verdict).at(-1)!
     const wanted = {wanted: c.req.query('path') ?? '', isExact: true}
     const listed = await findPath(fresh, service, backup, wanted).andThen(({path}) =>
-      findVersions(fresh, service, path).map((versions) => ({...versions, path})),
+      findVersions(fresh, service, path, {withExternal: true}).map((versions) => ({...versions, path})),
     )
     if (listed.isErr()) return showError(c, listed.error)
 
@@ -108,8 +113,10 @@ export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showErro
       if (!isSearchable(fresh, service)) return fail('not-supported', 'the disks of guests are not searched')
 
       const {signal} = c.req.raw
-      const found = pattern === '' ? undefined : yield* await searchFiles(fresh, service, pattern, {signal})
+      const found =
+        pattern === '' ? undefined : yield* await searchFiles(fresh, service, pattern, {signal, withExternal: true})
       const actionFor = (match: Match) => {
+        if (isExternalBackup(match.backup)) return undefined
         if (match.isDeleted && canPutBack(fresh, service, match)) return 'restore'
         return match.type !== 'directory' && canRestoreInPlace(fresh, service, match) ? 'restore-in-place' : undefined
       }
@@ -124,12 +131,19 @@ export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showErro
     const path = c.req.query('path')
     const page = await safeTry(async function* () {
       const service = yield* serviceOf(c)
-      const later = yield* chooseBackup(fresh, service, defined({id: c.req.query('backup')}))
+      const id = c.req.query('backup')
+      const {newest: later, unsearched} = yield* searchBackups(fresh, service, defined({id}))
       const earlier = yield* backupBefore(fresh, service, later)
       const diff = yield* diffBackups(fresh, service, {earlier, later, wanted: path})
       const canRestore = (file: string) =>
         earlier !== undefined && canPutBack(fresh, service, {backup: earlier, path: file})
-      return ok({service: service.name, diff, path, canRestore})
+      const warnings = [
+        ...unsearched.map(gapWarning),
+        ...(id === undefined ? skippedWarnings(fresh, service, later) : []),
+        ...compact([later, earlier]).flatMap((backup) => backupWarnings(backup, fresh.timing.now())),
+        ...(earlier === undefined ? [] : skippedWarnings(fresh, service, earlier, later.time - 1)),
+      ]
+      return ok({service: service.name, diff, path, canRestore, warnings})
     })
     return page.isOk() ? show(c, <ChangesPage {...page.value} clock={clock()} />) : showError(c, page.error)
   })

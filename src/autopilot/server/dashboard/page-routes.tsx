@@ -2,6 +2,7 @@ import fs from 'node:fs'
 import os from 'node:os'
 import type {Hono} from 'hono'
 import {ok} from 'neverthrow'
+import {backupScheduleOf} from '../../backup/catalog/next-backup.js'
 import {serviceStatus} from '../../backup/catalog/status.js'
 import {configWarnings} from '../../config/load.js'
 import type {Autopilot} from '../../core/autopilot.js'
@@ -14,6 +15,7 @@ import {visitorOf} from './access/guard.js'
 import {ROUTE_SCOPES} from './access/scopes.js'
 import type {Pages} from './actions.js'
 import {openFindings} from './components/findings.js'
+import {SnapshotSeriesList} from './components/snapshot-series.js'
 import {alertsOf} from './data/alerts.js'
 import {backupCalendar} from './data/calendar.js'
 import {configurationText} from './data/configuration.js'
@@ -29,7 +31,7 @@ import {OverviewPage} from './pages/overview.js'
 import {RunPage, RunsPage} from './pages/runs.js'
 import {ServicePage} from './pages/service.js'
 import {StoragePage} from './pages/storage.js'
-import {rangeOf} from './request.js'
+import {isRefresh, rangeOf} from './request.js'
 
 /** Adds the dashboard's routes: one for each page in the menu, and the detail pages for services and runs. */
 export function addPages(app: Hono, autopilot: Autopilot, pages: Pages, sources: DataSources): void {
@@ -62,12 +64,22 @@ export function addPages(app: Hono, autopilot: Autopilot, pages: Pages, sources:
     if (found.isErr()) return showError(c, found.error)
 
     const service = serviceViews(autopilot, [found.value], snapshot)[0]!
+    const {clusterGuest: guest, name} = service
+    const {services, snapshotSeries = []} = autopilot.settings
+    const settings = services.find((candidate) => candidate.name === name)!
+    const hasSeries = guest !== undefined && snapshotSeries.length > 0
     return show(
       c,
       <ServicePage
         service={service}
         actions={offeredActions(autopilot, site.actions, service)}
-        addresses={service.clusterGuest === undefined ? hostNames(service) : slow.addresses(service.clusterGuest)}
+        addresses={guest === undefined ? hostNames(service) : slow.addresses(guest)}
+        allBackups={service.backup === 'off' ? undefined : slow.backups(name).latest(isRefresh(c))}
+        schedule={backupScheduleOf(autopilot, settings, autopilot.timing.now())}
+        snapshots={hasSeries && <SnapshotSeriesList series={slow.series(guest)} clock={clock()} />}
+        updateRows={
+          settings.update ? updateOverview(autopilot).filter((row) => row.type !== 'node' && row.name === name) : []
+        }
         hasFiles={hasFiles(autopilot, service.name)}
         pushUrl={pushUrl(c)}
         transfers={facts.transfers(service.name)}
@@ -103,15 +115,18 @@ export function addPages(app: Hono, autopilot: Autopilot, pages: Pages, sources:
         storages={storages}
         calendar={backupCalendar(autopilot, statuses)}
         destinations={destinationSummaries(autopilot, statuses)}
-        forecasts={slow.forecasts.latest()}
+        forecasts={slow.forecasts.latest(isRefresh(c))}
         hasReport={autopilot.testRecord !== undefined}
-        scenarios={slow.survival.latest()}
+        scenarios={slow.survival.latest(isRefresh(c))}
         clock={clock()}
       />,
     )
   })
   app.get('/storage', async (c) =>
-    show(c, <StoragePage cluster={await cluster.latest()} estimate={slow.estimate.latest()} clock={clock()} />),
+    show(
+      c,
+      <StoragePage cluster={await cluster.latest()} estimate={slow.estimate.latest(isRefresh(c))} clock={clock()} />,
+    ),
   )
 
   app.get('/runs', (c) => {

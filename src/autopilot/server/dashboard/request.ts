@@ -49,6 +49,11 @@ export async function formOf(c: Context): Promise<Readonly<Record<string, string
   return Object.fromEntries(fields.filter((field): field is [string, string] => typeof field[1] === 'string'))
 }
 
+/** True if an open page asks for itself again. That must start no program, or a wall tablet would keep disks awake. */
+export function isRefresh(c: Context): boolean {
+  return c.req.header('X-Refresh') !== undefined
+}
+
 /** Returns the time range that a request selects for the health charts. */
 export function rangeOf(c: Context): Range {
   return c.req.query('range') === '90d' ? '90d' : '48h'

@@ -65,6 +65,8 @@ export interface ActionPlan {
   /** The text of the confirmation button. Defaults to the label of the dashboard action. */
   readonly label?: string
   readonly warnings?: readonly Prose[]
+  /** The warnings that must not have changed. Default: all. */
+  readonly comparedWarnings?: readonly Prose[]
   /** The CLI command that does the same as this dashboard action. */
   readonly command: Advice
   /** The options of the dashboard action, shown as form fields. */

@@ -17,7 +17,7 @@ export default class SimulatorFaultAdd extends SimulatorCommand<FaultRow> {
   static override description = [
     'Request faults (fail, drop, delay, truncate, answer) affect the next API request that matches --method, --path and --node. To postpone or repeat one, use --nth, --times or --always.',
     'Task faults (task-fail, task-hang, task-kill, task-warn) affect the first running task that matches --type, --vmid and --node. worker-fail prevents a matching task from starting.',
-    'Cluster faults last until you clear them: lock, agent-refusal, agent-hang, guest-disk-full, bad-update, foreign-snapshot, leftover-snapshot, root-squash, install-fail, cloud-init-hang, storage-full, storage-offline, storage-hang, nfsd-down, storage-unmounted, zfs-errors, node-offline, api-down, daemon-down, pvestatd-hang, no-quorum and certificate.',
+    'Cluster faults last until you clear them: lock, agent-refusal, agent-hang, guest-disk-full, bad-update, needs-reboot, foreign-snapshot, leftover-snapshot, root-squash, install-fail, cloud-init-hang, storage-full, storage-offline, storage-hang, nfsd-down, storage-unmounted, zfs-errors, node-offline, api-down, daemon-down, pvestatd-hang, no-quorum and certificate.',
     'The faults boot-hang, init-missing, kernel-panic, emergency-mode, unit-fail, unit-crash-loop, backup-damage, backup-verify, tickets-expired, node-online and pvestatd-resume are one-time events.',
     'Stopping or resetting the simulator clears all faults.',
   ].join('\n\n')

@@ -3,6 +3,7 @@ import os from 'node:os'
 import {expect} from 'chai'
 import {err, ok, type Result} from 'neverthrow'
 import sinon from 'sinon'
+import type {Activity} from '../../../../src/autopilot/core/drivers/hypervisor.js'
 import {checkFailed, type CheckOutcome} from '../../../../src/autopilot/core/settings/check-outcome.js'
 import type {HealthCheck} from '../../../../src/autopilot/core/settings/health-check.js'
 import {ALL_NODES, monitored} from '../../../../src/autopilot/core/settings/monitored.js'
@@ -13,6 +14,7 @@ import type {
   ServiceSettings,
 } from '../../../../src/autopilot/core/settings/settings.js'
 import {HealthRecords} from '../../../../src/autopilot/core/state/health-records.js'
+import {START} from '../../../../src/autopilot/core/state/recent-start.js'
 import {AutopilotState, PAUSE_PHASE} from '../../../../src/autopilot/core/state/state.js'
 import {Checker} from '../../../../src/autopilot/monitoring/checks/checker.js'
 import {ClusterWatch, type ClusterHealthFacts} from '../../../../src/autopilot/monitoring/cluster-health.js'
@@ -46,6 +48,8 @@ class Lab {
   readonly steps: (string | undefined)[] = []
   login = 'root@pam'
   probed = 0
+  /** What the platform says about any service. */
+  activity: Activity | undefined
   /** How often the cluster was. */
   asked = 0
   cluster: Result<ClusterHealthFacts, Failure> = ok({
@@ -116,6 +120,7 @@ class Lab {
       state,
       timing,
       login: async () => this.login,
+      readActivity: async () => this.activity,
       catalog: {replicas: () => [], scan: () => this.scan},
       settings: {...DEFAULTS, ...this.destinations, services: this.backedUp, monitoring: this.settings},
     })
@@ -557,6 +562,46 @@ describe('a service that was stopped on purpose, on a platform that cannot tell 
   it('is down if it fails after a check has passed', async () => {
     lab.broken.clear()
     expect(await lab.check(db)).to.include({db: 'up'})
+    lab.broken.add('db')
+    expect(await lab.check(db)).to.include({db: 'down'})
+  })
+})
+
+describe('a service that has just been started', () => {
+  const db = service('db', {guest: {type: 'vm'}})
+  let lab: Lab
+
+  async function round(): Promise<string | undefined> {
+    lab.timing.advance(30_000)
+    const checked = await lab.monitor().check([db], new AbortController().signal, {repeat: false})
+    return checked.find(({name}) => name === 'db')?.state
+  }
+
+  beforeEach(async () => {
+    lab = await Lab.open()
+    lab.settings = {...lab.settings, failureThreshold: 1}
+    lab.backedUp = [{name: 'db', type: 'vm', backup: false, paths: [], exclude: []}]
+    lab.set(({guests}) => ({guests: guests.map((guest) => ({...guest, status: 'stopped'}))}))
+    lab.activity = {isRunning: true, starts: []}
+    START.set(lab.state, 'db', {at: lab.timing.now()})
+  })
+
+  it('is up although the list of guests is behind, and its next failure counts', async () => {
+    expect(await round()).to.equal('up')
+    lab.broken.add('db')
+    expect(await round()).to.equal('down')
+  })
+
+  it('gets two minutes from the daemon', async () => {
+    lab.broken.add('db')
+    expect([await round(), await round(), await round(), lab.reported]).to.deep.equal([
+      ...Array(3).fill('maintenance'),
+      [],
+    ])
+    expect(await round()).to.equal('down')
+  })
+
+  it('gets no time from someone who asks', async () => {
     lab.broken.add('db')
     expect(await lab.check(db)).to.include({db: 'down'})
   })

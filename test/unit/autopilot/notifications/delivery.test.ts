@@ -226,11 +226,11 @@ describe('messages', () => {
     const {autopilot, clock} = await Home.open()
     const reports = autopilot.part(PushReports)
     clock.advance(1000 * DAY_MS)
-    reports.add('db', false)
+    reports.add('db', {isGood: false})
     clock.advance(-1000 * DAY_MS)
-    expect(reports.last('db')).to.include({agoMs: 0, isGood: false})
+    expect(reports.last('db')).to.deep.include({agoMs: 0, failure: {isGood: false}})
     clock.advance(DAY_MS)
-    expect(reports.last('db')).to.include({agoMs: DAY_MS, isGood: false})
+    expect(reports.last('db')).to.deep.include({agoMs: DAY_MS, failure: {isGood: false}})
   })
 
   it('say that heartbeats do not arrive, which nobody else would notice', async () => {

@@ -14,15 +14,16 @@ import type {AutopilotSettings} from '../../../../src/autopilot/core/settings/se
 import {copyTargets, primaryTarget, type BackupTarget} from '../../../../src/autopilot/core/settings/target.js'
 import type {Database} from '../../../../src/autopilot/core/state/database.js'
 import {HealthRecords} from '../../../../src/autopilot/core/state/health-records.js'
-import {AutopilotState} from '../../../../src/autopilot/core/state/state.js'
+import {AutopilotState, SERIES_RUN} from '../../../../src/autopilot/core/state/state.js'
 import {StorageEstimates} from '../../../../src/autopilot/destinations/estimate/storage.js'
 import {Checker} from '../../../../src/autopilot/monitoring/checks/checker.js'
 import {lastReport} from '../../../../src/autopilot/monitoring/checks/reports.js'
 import {ClusterWatch, type ClusterHealthFacts} from '../../../../src/autopilot/monitoring/cluster-health.js'
+import {declareStop} from '../../../../src/autopilot/monitoring/stops.js'
 import {newChannel} from '../../../../src/autopilot/notifications/channels/kind.js'
 import {ntfy} from '../../../../src/autopilot/notifications/channels/ntfy.js'
 import {OutboxRecords} from '../../../../src/autopilot/notifications/records.js'
-import {channelSubject} from '../../../../src/autopilot/problems/subject.js'
+import {channelSubject, healthSubject} from '../../../../src/autopilot/problems/subject.js'
 import {Survival} from '../../../../src/autopilot/restore/survival/survival.js'
 import {ROUTE_SCOPES, SCOPES} from '../../../../src/autopilot/server/dashboard/access/scopes.js'
 import {dashboard} from '../../../../src/autopilot/server/dashboard/app.js'
@@ -36,6 +37,7 @@ import {memoryDatabase} from '../../../helpers/autopilot/memory-database.js'
 import {memoryDrivers, MemoryStorage} from '../../../helpers/autopilot/memory-drivers.js'
 import {backupFailed, raise} from '../../../helpers/autopilot/problems.js'
 import {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
+import {textOf} from '../../../helpers/dashboard-visitor.js'
 import {expectOk} from '../../../helpers/result.js'
 import {FakeClock} from '../../../helpers/time/fake-clock.js'
 
@@ -697,6 +699,64 @@ describe('dashboard', () => {
       .and.not.have.property('problem')
     database.run('delete from locks')
     expect(await read('/runs/20260131-2')).to.contain('homelab autopilot resume 20260131-2')
+  })
+
+  it('names the work on a service, and links only to a run that exists', async () => {
+    store('db', NOW - 60_000, GIB)
+    state.addRun('20260131-2', 'restore-test', ['db'])
+    expectOk(state.startStep('20260131-2', 'db'))
+    expectOk(state.lock(SERIES_RUN, 'git'))
+    const db = textOf(await read('/services/db'))
+    expect(db).to.contain('Last backup 1m ago').and.contain('Restore test in progress')
+    expect(await read('/services/git'))
+      .to.contain('snapshot in progress')
+      .and.not.contain('/runs/snapshots')
+  })
+
+  it('asks no destination when an open page refreshes itself', async () => {
+    const listBackups = sinon.stub().resolves()
+    const list = sinon.spy(autopilot.drivers, 'destination')
+    app = dashboard(autopilot, {...site, listBackups})
+    const visit = async (headers: Record<string, string>): Promise<number[]> => {
+      for (const page of ['/', '/backups', '/storage', '/services/db']) await ask(page, {...bearer, ...headers})
+
+      await new Promise(setImmediate)
+      return [listBackups.callCount, list.callCount]
+    }
+
+    await visit({})
+    const opened = await visit({})
+    ;(autopilot.timing as FakeClock).advance(2 * 86_400_000)
+    expect(await visit({'X-Refresh': 'true'})).to.deep.equal(opened)
+    expect((await visit({}))[1]).to.be.above(opened[1]!)
+  })
+
+  describe('outages of a service', () => {
+    const subject = healthSubject(monitored('service', 'db'))
+    const goDown = () =>
+      state.ledger.report([], [{...backupFailed('db', 'db.lan is silent'), subject, code: 'service_down'}])
+    const recover = () => state.ledger.report([subject], [])
+    const db = async () => JSON.parse(await read('/api/v1/services/db'))
+
+    it('make it unstable if there are three in an hour, until it has been quiet', async () => {
+      observe(monitored('service', 'db'))
+      for (const isUnstable of [undefined, undefined, true]) {
+        goDown()
+        recover()
+        expect((await db()).isUnstable).to.equal(isUnstable)
+      }
+
+      expect((await db()).problem).to.match(/^unstable: down 3 times/)
+      expect(textOf(await read('/alerts'))).to.match(/Open .*db: unstable.* Resolved /)
+      ;(autopilot.timing as FakeClock).advance(16 * 60_000)
+      expect(await db()).not.to.have.property('isUnstable')
+    })
+
+    it('are in the history after it was stopped on purpose', async () => {
+      goDown()
+      await declareStop(autopilot, 'db')
+      expect(textOf(await read('/alerts'))).to.match(/Resolved .*db.lan is silent Ended: the service was stopped/)
+    })
   })
 
   it('links steps to their services, but not nodes or what people do', async () => {

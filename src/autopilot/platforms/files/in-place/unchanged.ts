@@ -22,7 +22,7 @@ export function otherVersionLines({autopilot, service}: Context, request: Restor
     if (current === undefined || (current.isFolder && !inPlace)) return ok([])
 
     const differs = ({fingerprint}: Version): boolean => fingerprint !== current.fingerprint
-    const {versions, warnings} = yield* findVersions(autopilot, service, path, differs)
+    const {versions, warnings} = yield* findVersions(autopilot, service, path, {isLast: differs})
     const other = versions.find(differs)
     if (other === undefined) return ok([...warnings, `found no other version of ${quotedPath(path)}`])
 

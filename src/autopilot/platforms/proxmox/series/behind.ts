@@ -9,7 +9,7 @@ import {nextStep} from '../../../core/alert.js'
 import type {Autopilot} from '../../../core/autopilot.js'
 import {monitored} from '../../../core/settings/monitored.js'
 import type {NextStep} from '../../../core/settings/notification.js'
-import {StoredValue} from '../../../core/state/stored-value.js'
+import {StoredValue, type ValueStore} from '../../../core/state/stored-value.js'
 import {recovered} from '../../../problems/ledger.js'
 import type {Report} from '../../../problems/problem.js'
 import type {Subject} from '../../../problems/subject.js'
@@ -49,6 +49,12 @@ export function recordRound({ledger, state, timing}: Autopilot, series: string, 
     const reports = behind.length === 0 ? [] : [reportOf(subject, behind)]
     ledger.report([subject], reports, recovered('the series takes its snapshots again'))
   })
+}
+
+/** Returns since when a series has missed a guest, in ms since 1970. Undefined if its last round did not. */
+export function missedSince(state: ValueStore, series: string, guest: string): number | undefined {
+  const missed = new Map(MISSED.get(state, series))
+  return missed.get(guest) ?? missed.get('')
 }
 
 /** Names the guests with the reason why each was missed. */

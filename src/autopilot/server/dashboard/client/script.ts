@@ -25,7 +25,7 @@ async function loadContents(): Promise<Element | undefined> {
   const limit = new AbortController()
   setTimeout(() => limit.abort(), ANSWER_MS)
   try {
-    const response = await fetch(location.href, {signal: limit.signal})
+    const response = await fetch(location.href, {headers: {'X-Refresh': 'true'}, signal: limit.signal})
     // If the session has ended, reload to show the login page instead of an outdated status.
     if (response.status === 401) location.reload()
 
@@ -112,10 +112,10 @@ function keepFresh(): void {
 enableCopying()
 
 // Never refresh an action's confirmation page automatically, because the preview must not change while the user is
-// reading it. Do not refresh the file browser either, because that would move rows under the user's selection.
+// reading it.
 const action = document.querySelector<HTMLFormElement>('form.action')
 if (action !== null) followChoices(action)
-else if (document.querySelector('form.files') === null) keepFresh()
+else if (document.querySelector('main[data-static]') === null) keepFresh()
 
 // Remember the session's URL prefix (`/s/ID`), so that the login page can return to this session. This line comes last,
 // because it throws if the browser blocks local storage.

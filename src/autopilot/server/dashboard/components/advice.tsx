@@ -40,3 +40,15 @@ function Command({line}: {readonly line: CommandLine}) {
     </>
   )
 }
+
+export function Warnings({texts}: {readonly texts: readonly Prose[]}) {
+  return (
+    <>
+      {texts.map((text) => (
+        <p>
+          Warning: <Text text={text} />
+        </p>
+      ))}
+    </>
+  )
+}

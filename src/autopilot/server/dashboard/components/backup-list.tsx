@@ -1,9 +1,13 @@
 import {counted} from '../../../../domain/text/lines.js'
 import {formatSize} from '../../../../domain/text/size.js'
+import {leftOutNotes} from '../../../backup/external.js'
+import type {Backup} from '../../../core/state/catalog-records.js'
 import type {BackupRow, ServiceDetails} from '../data/facts.js'
 import type {PageClock} from '../data/page-clock.js'
+import type {AllBackups} from '../data/slow-facts.js'
+import {Text, Warnings} from './advice.js'
 import {canAct} from './form.js'
-import {Ago, State} from './indicators.js'
+import {Ago, Pending, State} from './indicators.js'
 import {actionUrl, changesUrl, filesUrl} from './links.js'
 import {BACKUP_TONES} from './service-states.js'
 
@@ -13,38 +17,53 @@ interface BackupListProps {
   readonly service: ServiceDetails
   /** True if the files in the backups can be browsed. */
   readonly hasFiles: boolean
+  /** The result of `backup list`, which also asks the destinations. Undefined until they have answered. */
+  readonly all: AllBackups | undefined
   readonly clock: PageClock
 }
 
+/** A backup at the primary destination, or one that only `backup list` knows. */
+type Row = BackupRow & Partial<Pick<Backup, 'externalPaths' | 'from' | 'place'>>
+
 /**
- * Lists the backups of a service by date and age. Older backups are collapsed, except for those kept from deletion.
+ * Lists the backups of a service by date and age. Older backups are collapsed, except for those kept from deletion. A
+ * copy is listed only if the primary destination lacks its backup.
  */
 export function BackupList(props: BackupListProps) {
-  const {backup, backups} = props.service
-  if (backups.length === 0) {
-    return (
-      <p class="quiet">
-        {backup === 'off' ? 'The config file turns backups off for this service.' : 'No backups yet.'}
-      </p>
-    )
-  }
-
+  const {all, service} = props
+  const known = new Set(service.backups.map(({run}) => run))
+  const others = (all?.backups ?? [])
+    .filter(({from, place, run}) => (from ?? place) !== undefined && !known.has(run))
+    .map((backup): Row => ({...backup, time: new Date(backup.time).toISOString()}))
+  const backups = [...service.backups, ...others].sort((a, b) => Date.parse(b.time) - Date.parse(a.time))
   const expanded = backups.filter(({heldBy}, index) => index < MAX_EXPANDED || heldBy !== undefined)
   const older = backups.filter((row) => !expanded.includes(row))
   return (
     <>
-      <BackupTable {...props} backups={expanded} />
+      {backups.length === 0 && (
+        <p class="quiet">
+          {service.backup === 'off' ? 'The config file turns backups off for this service.' : 'No backups yet.'}
+        </p>
+      )}
+      {expanded.length > 0 && <BackupTable {...props} backups={expanded} />}
       {older.length > 0 && (
         <details>
           <summary>Show {counted(older.length, 'older backup')}</summary>
           <BackupTable {...props} backups={older} />
         </details>
       )}
+      {all === undefined && service.backup !== 'off' && <Pending>Looking for other backups…</Pending>}
+      <Warnings texts={all?.warnings ?? []} />
+      {[...(all?.hints ?? []), ...leftOutNotes(all?.leftOut ?? [])].map((note) => (
+        <p>
+          <Text text={note} />
+        </p>
+      ))}
     </>
   )
 }
 
-function BackupTable({backups, clock, hasFiles, service}: BackupListProps & {readonly backups: readonly BackupRow[]}) {
+function BackupTable({backups, clock, hasFiles, service}: BackupListProps & {readonly backups: readonly Row[]}) {
   return (
     <table class="backups">
       <thead>
@@ -58,7 +77,7 @@ function BackupTable({backups, clock, hasFiles, service}: BackupListProps & {rea
         </tr>
       </thead>
       <tbody>
-        {backups.map(({heldBy = [], id, reason, sizeBytes, state, time}) => (
+        {backups.map(({externalPaths, from, heldBy = [], id, place, reason, sizeBytes, state, time}) => (
           <tr>
             <th scope="row" title={id}>
               {clock.text(Date.parse(time))}{' '}
@@ -68,6 +87,8 @@ function BackupTable({backups, clock, hasFiles, service}: BackupListProps & {rea
             </th>
             <td>
               <State tone={BACKUP_TONES[state]}>{state}</State>
+              {place !== undefined && <small> copy in {place}</small>}
+              {from !== undefined && <small> from {from}</small>}
               {reason !== undefined && <p class="detail">{reason}</p>}
               {heldBy.map((holder) => (
                 <Hold holder={holder} />
@@ -76,8 +97,10 @@ function BackupTable({backups, clock, hasFiles, service}: BackupListProps & {rea
             <td class="number">{formatSize(sizeBytes)}</td>
             <td class="number">
               {canAct() && hasFiles && <a href={filesUrl(service.name, id)}>Files</a>}{' '}
-              {canAct() && hasFiles && <a href={changesUrl(service.name, id)}>Changes</a>}{' '}
-              {canAct() && <a href={actionUrl(service.name, 'restore', {backup: id})}>Restore</a>}
+              {canAct() && hasFiles && !externalPaths && <a href={changesUrl(service.name, id)}>Changes</a>}{' '}
+              {canAct() && (
+                <a href={actionUrl(service.name, 'restore', {backup: id, ...(externalPaths && {to: ''})})}>Restore</a>
+              )}
             </td>
           </tr>
         ))}

@@ -1,5 +1,5 @@
 import type {Child} from 'hono/jsx'
-import type {RunRow, StepRow} from '../../../core/runs/history.js'
+import {remarksText, WAITING_TEXTS, type RunRow, type StepRow} from '../../../core/runs/history.js'
 import type {HealthState} from '../../../core/settings/health.js'
 import type {ScheduledJob} from '../data/facts.js'
 import type {PageClock} from '../data/page-clock.js'
@@ -26,23 +26,34 @@ export const toneOfHealth = (state: HealthState | 'warning' | undefined): Tone =
   state === undefined ? 'idle' : HEALTH_TONES[state]
 
 /** Returns the visual style and the label for the status of a job run. */
-export function runState({active, outcome}: Pick<RunRow, 'outcome'> & {readonly active: boolean}): [Tone, string] {
-  if (outcome === 'ok') return ['good', 'done']
+export function runState(run: RunRow & {readonly active: boolean}): [Tone, string] {
+  const {active, outcome, waitsFor} = run
+  if (outcome === 'ok') return done(run)
   if (outcome === 'failed') return ['bad', 'failed']
-  return active ? ['busy', 'running'] : ['warn', 'interrupted']
+  return active ? ['busy', 'running'] : ['warn', waitsFor ? WAITING_TEXTS[waitsFor] : 'interrupted']
 }
 
-const STEP_STATES: Readonly<Record<StepRow['outcome'], [Tone, string]>> = {
-  ok: ['good', 'done'],
+/** Work that has found lost files, or that nothing has confirmed, is no plain success. */
+function done(counts: Parameters<typeof remarksText>[0]): [Tone, string] {
+  const remarks = remarksText(counts)
+  return remarks === undefined ? ['good', 'done'] : ['warn', `done, with ${remarks}`]
+}
+
+const STEP_STATES: Readonly<Record<Exclude<StepRow['outcome'], 'missed' | 'ok'>, [Tone, string]>> = {
   failed: ['bad', 'failed'],
   unknown: ['warn', 'unknown'],
-  missed: ['warn', 'will be retried'],
   planned: ['idle', 'waiting'],
   started: ['busy', 'running'],
   done: ['idle', 'done'],
 }
 
-export const stepState = ({outcome}: Pick<StepRow, 'outcome'>): [Tone, string] => STEP_STATES[outcome]
+export function stepState({outcome, result = {}}: StepRow): [Tone, string] {
+  const {findings = [], reason, warnings = []} = result
+  if (outcome === 'ok') return done({findings: findings.length, warnings: warnings.length})
+  return outcome === 'missed'
+    ? ['warn', WAITING_TEXTS[reason === 'folder-away' ? 'disk' : 'retry']]
+    : STEP_STATES[outcome]
+}
 
 /** Defines the SVG symbols that `Icon` refers to. Every page includes the definitions once. */
 export function IconDefinitions() {

@@ -14,6 +14,8 @@ interface PageProps {
   readonly title: string
   /** The entry to highlight in the dashboard's navigation menu. */
   readonly section?: (typeof PAGES)[number][0]
+  /** True if the page must not refresh itself, because it reads backups or has rows that the user selects. */
+  readonly isStatic?: boolean
   readonly children?: Child
 }
 
@@ -41,7 +43,7 @@ export function Document({children, head, title}: DocumentProps) {
   )
 }
 
-export function Page({children, section, title}: PageProps) {
+export function Page({children, isStatic, section, title}: PageProps) {
   const head = (
     <>
       <link rel="icon" href="/assets/icon.svg" type="image/svg+xml" />
@@ -71,7 +73,9 @@ export function Page({children, section, title}: PageProps) {
         </form>
       </header>
       <p class="connection" role="alert" data-connection hidden />
-      <main id="main">{children}</main>
+      <main id="main" data-static={isStatic ? '' : undefined}>
+        {children}
+      </main>
     </Document>
   )
 }

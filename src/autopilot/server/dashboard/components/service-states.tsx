@@ -1,3 +1,4 @@
+import {dictionary} from '../../../../domain/dictionary.js'
 import type {Prose} from '../../../../domain/text/advice.js'
 import type {CopyStatus} from '../../../backup/catalog/backup-facts.js'
 import {backupVerdict, copyVerdict, healthText, needsAttention} from '../../../backup/catalog/status.js'
@@ -35,10 +36,10 @@ export function hasWarningSign(service: ServiceRow): boolean {
  * as ok.
  */
 export function overallTone(service: ServiceView): Tone {
-  const {backup, health, power, run, state} = service
+  const {backup, health, power, state, work} = service
   if (state === 'problem') return 'bad'
   if (hasWarningSign(service)) return 'warn'
-  if (run !== undefined) return 'busy'
+  if (work !== undefined || service.isStarting) return 'busy'
   if (power === 'stopped') return 'stopped'
 
   const isUnwatched = health === undefined && (backup === 'off' || backup === 'gone')
@@ -48,29 +49,43 @@ export function overallTone(service: ServiceView): Tone {
 export function healthLabel(service: ServiceView): string {
   const {health, isNodeOffline, power} = service
   if (isNodeOffline && health === undefined) return 'node offline'
-  return power === 'stopped' && !isNodeOffline ? 'stopped' : (healthText(service) ?? 'not monitored')
+  return power === 'stopped' && !isNodeOffline && !service.isStarting
+    ? 'stopped'
+    : (healthText(service) ?? 'not monitored')
 }
+
+const LABEL_TONES = dictionary<Tone>({starting: 'busy', stopped: 'stopped', unstable: 'warn'})
 
 export function HealthState({service}: Pick<StateProps, 'service'>) {
   const label = healthLabel(service)
+  return <State tone={LABEL_TONES[label] ?? toneOfHealth(service.health)}>{label}</State>
+}
+
+const WORK_LABELS = dictionary<string>({
+  'backup-delete': 'deletion of backups',
+  snapshots: 'snapshot',
+})
+
+function InProgress({run}: Pick<ServiceRow, 'run'>) {
+  return <State tone="busy">{run === undefined ? 'in progress' : <a href={`/runs/${run}`}>in progress</a>}</State>
+}
+
+/** Names the work on a service. A backup and a restore test show in their own place instead. */
+export function WorkBadge({service: {run, work}}: Pick<StateProps, 'service'>) {
+  if (work === undefined || work === 'backup' || work === 'restore-test') return <></>
+
+  const text = `${WORK_LABELS[work] ?? work} in progress`
   return (
-    <State tone={label === 'stopped' ? 'stopped' : toneOfHealth(label === 'unstable' ? 'failing' : service.health)}>
-      {label}
-    </State>
+    <span class="badge" data-busy="">
+      {run === undefined ? text : <a href={`/runs/${run}`}>{text}</a>}
+    </span>
   )
 }
 
 export function BackupState({clock, service}: StateProps) {
-  if (service.run === undefined && service.state === 'pending') return <State tone="warn">pending</State>
-  if (service.run === undefined) {
-    return <Verdict verdict={backupVerdict(service)} time={service.backupTime} clock={clock} />
-  }
-
-  return (
-    <State tone="busy">
-      <a href={`/runs/${service.run}`}>in progress</a>
-    </State>
-  )
+  if (service.work === 'backup') return <InProgress {...service} />
+  if (service.state === 'pending') return <State tone="warn">pending</State>
+  return <Verdict verdict={backupVerdict(service)} time={service.backupTime} clock={clock} />
 }
 
 export function CopyState({clock, copy, service}: StateProps & {readonly copy: CopyStatus}) {
@@ -99,6 +114,7 @@ function Verdict({clock, isOffline, time, verdict}: VerdictProps) {
 
 export function RestoreTestState({clock, service}: StateProps) {
   const {backup, restoreTestPartial, restoreTestedAt, testResult} = service
+  if (service.work === 'restore-test') return <InProgress {...service} />
   if (testResult === 'skipped' || testResult === 'unconfirmed') return <State tone="idle">{testResult}</State>
   if (restoreTestedAt === undefined) return <State tone="idle">{backup === 'off' ? 'off' : 'never'}</State>
   return (

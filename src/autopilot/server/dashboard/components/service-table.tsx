@@ -19,6 +19,7 @@ import {
   problemLines,
   ProblemLines,
   RestoreTestState,
+  WorkBadge,
 } from './service-states.js'
 
 const HOUR_MS = 3_600_000
@@ -161,6 +162,7 @@ function Badges({service}: {readonly service: ServiceView}) {
       {badges.map((badge) => (
         <span class="badge">{badge}</span>
       ))}
+      <WorkBadge service={service} />
       {canAct() && hasInstallableUpdate(service) && (
         <a class="badge" href={actionUrl(name, 'update')} aria-label={`Update ${name}`}>
           Update

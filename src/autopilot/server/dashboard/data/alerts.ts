@@ -19,6 +19,7 @@ import {
 import {allClear, sharedCause} from '../../../notifications/due.js'
 import {Outbox, type Delivered} from '../../../notifications/outbox.js'
 import {rootOf} from '../../../problems/causes.js'
+import {flappingServices} from '../../../problems/flapping.js'
 import {severityOf, type Problem} from '../../../problems/problem.js'
 import {isTask} from '../../../problems/subject.js'
 import type {OpenFinding} from '../components/findings.js'
@@ -69,7 +70,7 @@ export function alertsOf(
   services: readonly ServiceRow[],
   findings: readonly OpenFinding[],
 ): Alerts {
-  const {ledger} = autopilot
+  const {ledger, settings, timing} = autopilot
   const outbox = autopilot.part(Outbox)
   const announced = [...outbox.waiting().toReversed(), ...outbox.sent(MAX_PAST)].filter(
     ({recipient, thread}) => !thread && !recipient,
@@ -80,12 +81,19 @@ export function alertsOf(
   const listed = findings.flatMap((card) => [card, ...(card.merged ?? [])])
   const hasOwnCard = (problem: Problem): boolean => listed.some(({finding}) => isOfFinding(problem, finding))
   const open = all.filter((problem) => !hasOwnCard(rootOf(problem, all)))
+  // As in the channels, an unstable service has had no all-clear yet.
+  const unstable = flappingServices(ledger, settings.cooldownMs, timing.now())
+    .filter(({service}) => services.some(({isUnstable, name}) => isUnstable && name === service))
+    .map(({last: {closed: _, ...last}, text}): Problem => ({...last, title: 'unstable', text}))
+  const past = [...ledger.endedByStop(), ...ledger.history(MAX_PAST)]
+    .filter(({id}) => !unstable.some((problem) => problem.id === id))
+    .sort((a, b) => b.closed!.at - a.closed!.at)
   return {
-    open: [...openCards(autopilot, open), ...evidenceCards(services, all)],
+    open: [...openCards(autopilot, [...open, ...unstable]), ...evidenceCards(services, [...all, ...unstable])],
     findings: findings.filter(({finding}) => !open.some((problem) => isOfFinding(problem, finding))),
     resolved: pastCards(
       autopilot,
-      ledger.history(MAX_PAST).map((problem) => closedEntry(autopilot, problem)),
+      past.map((problem) => closedEntry(autopilot, problem)),
     ),
     announcements: pastCards(
       autopilot,
@@ -104,7 +112,13 @@ const deliveryText = ({channel, sentAt}: Delivered): string =>
 function entryBase(autopilot: Autopilot, problem: Problem) {
   const {closed, id, subject} = problem
   const isMuted = closed === undefined ? autopilot.ledger.mutedUntil(subject) !== undefined : closed.wasMuted === true
-  const deliveries = autopilot.part(Outbox).deliveriesOf(problem).map(deliveryText)
+  const deliveries = autopilot
+    .part(Outbox)
+    .deliveriesOf(problem)
+    .map((delivered) => {
+      const lacksAllClear = closed?.event !== undefined && delivered.phase !== 'ends'
+      return `${lacksAllClear ? 'only the alert was ' : ''}${deliveryText(delivered)}`
+    })
   return {
     id: String(id),
     service: subject.name,

@@ -33,13 +33,16 @@ export class BackgroundValue<T> {
   /**
    * Returns the cached value without waiting, and refreshes it in the background if needed. Returns undefined if the
    * value is missing, too old, or was computed from data that has since changed.
+   * @param ignoresAge true to compute it again only if its inputs have changed
    */
-  latest(): T | undefined {
+  latest(ignoresAge = false): T | undefined {
     const {clock, maxAgeMs, onError} = this.options
     const last = this.last
     const inputs = this.options.inputs()
     const age = Math.abs(clock.now() - (last?.startedAt ?? Number.NEGATIVE_INFINITY))
     const isSame = inputs.every((input, index) => input === last?.inputs[index])
+    if (ignoresAge && isSame) return last?.value
+
     // Do not return a very old cached result, because it may no longer be true. The dashboard shows a placeholder
     // instead.
     const value = isSame && age < 2 * maxAgeMs ? last?.value : undefined

@@ -36,4 +36,9 @@ export class BackupScans {
     await Promise.race([this.running, timeout])
     clearTimeout(timer)
   }
+
+  /** Waits for the scan that is in progress, if there is one. */
+  async ended(): Promise<void> {
+    await this.running
+  }
 }

@@ -15,7 +15,7 @@ const RECENT_RUNS = 20
  * Database fields that change with every health check. They are ignored when detecting changes, so that they do not
  * trigger page refreshes.
  */
-const VOLATILE_FIELDS = {backupAgeSeconds: 0, checkedAt: '', responseMs: 0, uptime: 0}
+const VOLATILE_FIELDS = {backupAgeSeconds: 0, checkedAt: '', evidence: [], responseMs: 0, uptime: 0}
 
 /** Polls the state database and notifies listeners of changes, including changes made by other processes. */
 export class Changes {

@@ -6,6 +6,7 @@ import {failure, type Failure} from '../../../../domain/failure.js'
 import type {Prose} from '../../../../domain/text/advice.js'
 import {DAY_MS} from '../../../../domain/time/duration.js'
 import {nextScheduled} from '../../../../domain/time/schedule.js'
+import {backupScheduleOf} from '../../../backup/catalog/next-backup.js'
 import {
   clusterFindings,
   failedStep,
@@ -17,7 +18,7 @@ import {testHistory} from '../../../backup/catalog/test-outcome.js'
 import {withFlaws} from '../../../backup/flaws.js'
 import {knownBackups} from '../../../backup/lookup.js'
 import type {Autopilot} from '../../../core/autopilot.js'
-import {runHistory, runRow, runSteps, stepRow, type RunRow, type StepRow} from '../../../core/runs/history.js'
+import {runHistory, runSteps, stepRow, type RunRow, type StepRow} from '../../../core/runs/history.js'
 import {Transfers} from '../../../core/runs/transfers.js'
 import type {Health} from '../../../core/settings/health.js'
 import {isOfService, monitored} from '../../../core/settings/monitored.js'
@@ -26,7 +27,6 @@ import type {ServiceSettings} from '../../../core/settings/settings.js'
 import {
   copyTargets,
   hasOwnSchedule,
-  ownSchedules,
   primaryTarget,
   scheduleOf,
   targetsOf,
@@ -35,7 +35,7 @@ import {
 import type {TransferStatus} from '../../../core/settings/transfer.js'
 import type {Condition} from '../../../core/state/catalog-records.js'
 import type {CheckedHour} from '../../../core/state/health-records.js'
-import type {ServiceStep} from '../../../core/state/state.js'
+import {DELETION_RUN, SERIES_RUN, type RunKind, type ServiceStep} from '../../../core/state/state.js'
 import {currentHealth} from '../../../monitoring/current-health.js'
 import {healthRows, problemRow, type HealthRow} from '../../../monitoring/health-rows.js'
 import {severityOf, titleOf} from '../../../problems/problem.js'
@@ -45,12 +45,16 @@ const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS
 const MONTH_MS = 30 * DAY_MS
 
+export type Work = RunKind | typeof DELETION_RUN
+
 /** The state of a service, as printed by `autopilot status` and `autopilot check`. */
 export interface ServiceRow extends ServiceStatus, Pick<HealthRow, 'cause' | 'responseMs' | 'uptime'> {
   /** When the service entered its current health state, as an ISO 8601 time. */
   readonly since?: string
   /** ID of the run that is currently working on the service. */
   readonly run?: string
+  /** What is being done with the service: the kind of `run`, or work that is no run of the service. */
+  readonly work?: Work
   /** The service's latest backup, update or restore test, if that run failed. */
   readonly failure?: LastFailure
 }
@@ -172,11 +176,11 @@ export class Facts {
     return serviceStatus({catalog, settings, state, testRecord}, timing.now(), checked)
       .map((status): ServiceRow => {
         const {cause, responseMs, since, uptime} = rows.get(status.name) ?? {}
-        const run = busy.get(status.name)
+        const {run, work} = this.workOf(busy.get(status.name))
         const service = services.find((candidate) => candidate.name === status.name)
-        const failed = status.problem !== undefined && run === undefined && service && this.failedStep(service)
+        const failed = status.problem !== undefined && work === undefined && service && this.failedStep(service)
         const failure = failed ? failureOf(failed) : undefined
-        return {...status, ...defined({failure, since, responseMs, uptime, cause, run})}
+        return {...status, ...defined({failure, since, responseMs, uptime, cause, run, work})}
       })
       .sort((a, b) => urgency(b) - urgency(a))
   }
@@ -277,6 +281,12 @@ export class Facts {
     return test === undefined || file === undefined ? undefined : {file, testedAt: test.testedAt}
   }
 
+  /** @param holder what holds the lock of a service */
+  private workOf(holder: string | undefined): {run?: string; work?: Work | undefined} {
+    if (holder === undefined || holder === DELETION_RUN || holder === SERIES_RUN) return {work: holder}
+    return {run: holder, work: this.autopilot.state.runs(1, holder)[0]?.kind}
+  }
+
   private failedStep(service: ServiceSettings): ReturnType<typeof failedStep> {
     const {current} = testHistory(this.autopilot, service)
     return failedStep(this.autopilot.state, service) ?? (current?.result === 'failed' ? current.step : undefined)
@@ -295,36 +305,47 @@ export class Facts {
   /** Returns the next run of each scheduled job, the earliest first. */
   nextJobs(): ScheduledJob[] {
     const {settings, timing} = this.autopilot
-    const {backup, copies, restoreTests, services, timeZone, updates} = settings
+    const {copies, restoreTests, services, timeZone, updates} = settings
     const backedUp = services.filter((service) => service.backup)
     const jobs = [
-      backedUp.some((service) => !hasOwnSchedule(settings, service)) && {name: 'backup', schedules: [backup.schedule]},
-      ...[...ownSchedules(settings)].map(([schedule, group]) => ({
-        name: `backup of ${group.map(({name}) => name).join(', ')}`,
-        schedules: [schedule],
-      })),
-      backedUp.length > 0 && {name: 'restore test', schedules: compact([restoreTests.schedule])},
+      backedUp.length > 0 && {name: 'restore test', schedule: restoreTests.schedule},
       services.some(({update}) => update !== undefined) && {
         name: updates.mode === 'apply' ? 'update' : 'update check',
-        schedules: [updates.schedule],
+        schedule: updates.schedule,
       },
       ...(this.autopilot.settings.snapshotSeries ?? []).map(({name, schedule}) => ({
         name: `snapshots ${name}`,
-        schedules: [schedule],
+        schedule,
       })),
+    ]
+    const backups = new Map(
+      backedUp.map((service) => [service, backupScheduleOf(this.autopilot, service, timing.now())]),
+    )
+    const nextTime = (schedule: string) => (nextScheduled(schedule, timing.now() / 1000, timeZone) ?? Infinity) * 1000
+    const nextBackup = (group: readonly ServiceSettings[]): number =>
+      Math.min(...group.map((service) => backups.get(service)?.nextAt ?? Infinity))
+    const groupOf = (service: ServiceSettings): string => {
+      const job = backups.get(service)?.job
+      return job === undefined ? `schedule ${scheduleOf(settings, service)}` : `job ${job}`
+    }
+
+    return [
+      ...[...Map.groupBy(backedUp, groupOf)].map(([key, group]) => {
+        if (key.startsWith('job')) return {name: `backup by ${key}`, at: nextBackup(group)}
+
+        const names = hasOwnSchedule(settings, group[0]!) ? ` of ${group.map(({name}) => name).join(', ')}` : ''
+        return {name: `backup${names}`, at: nextBackup(group)}
+      }),
+      ...compact(jobs).map(({name, schedule}) => ({name, at: schedule === undefined ? Infinity : nextTime(schedule)})),
       // A copy destination without its own schedule receives each backup right after the backup is made.
       ...copies
         .filter(({isPaused}) => !isPaused)
-        .map((copy) => ({
-          name: `copy to ${copy.name}`,
-          schedules: copyTargets({copies: [copy]}, backedUp).map(
-            ({service}) => copy.schedule ?? scheduleOf(settings, service),
-          ),
-        })),
+        .flatMap((copy) => {
+          const copied = copyTargets({copies: [copy]}, backedUp).map(({service}) => service)
+          const at = copy.schedule === undefined ? nextBackup(copied) : nextTime(copy.schedule)
+          return copied.length === 0 ? [] : [{name: `copy to ${copy.name}`, at}]
+        }),
     ]
-    const nextTime = (schedule: string) => (nextScheduled(schedule, timing.now() / 1000, timeZone) ?? Infinity) * 1000
-    return compact(jobs)
-      .map(({name, schedules}) => ({name, at: Math.min(...[...new Set(schedules)].map(nextTime))}))
       .filter(({at}) => Number.isFinite(at))
       .sort((a, b) => a.at - b.at)
   }
@@ -338,9 +359,9 @@ export class Facts {
   run(id: string): Result<RunDetails, Failure> {
     const {state} = this.autopilot
     return runSteps(state, id).andThen((steps) => {
-      const [run] = state.runs(1, id)
+      const [run] = runHistory(state, 1, id)
       if (run === undefined) return err(failure('not-found', `run "${id}" not found`))
-      return ok({...runRow(run), active: state.activeRuns().has(id), steps})
+      return ok({...run, active: state.activeRuns().has(id), steps})
     })
   }
 

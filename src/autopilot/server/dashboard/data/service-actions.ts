@@ -1,4 +1,5 @@
 import type {Autopilot} from '../../../core/autopilot.js'
+import {probationNote} from '../../../core/runs/last-update.js'
 import type {Site} from '../site.js'
 import type {ServiceView} from './service-views.js'
 
@@ -46,20 +47,19 @@ export function hasInstallableUpdate(view: ServiceView): boolean {
   return (view.updates ?? 0) > 0 && isReady(view) && view.power !== 'stopped'
 }
 
-function isReady({backup, isNodeOffline, run}: ServiceView): boolean {
-  return run === undefined && !isNodeOffline && backup !== 'gone'
+function isReady({backup, isNodeOffline, work}: ServiceView): boolean {
+  return work === undefined && !isNodeOffline && backup !== 'gone'
 }
 
 /**
  * Returns whether each dashboard action, such as a backup or restore, is possible for a service right now. Actions that
  * are not in the result are always possible.
  */
-function applicability({state}: Autopilot, view: ServiceView): Readonly<Record<string, boolean>> {
-  const {backupTime, copies = [], name, power, run, updates} = view
-  const isIdle = run === undefined
+function applicability(autopilot: Autopilot, view: ServiceView): Readonly<Record<string, boolean>> {
+  const {backupTime, copies = [], name, power, updates, work} = view
+  const isIdle = work === undefined
   const isAvailable = isReady(view)
   const hasBackup = backupTime !== undefined || copies.some(({createdAt}) => createdAt !== undefined)
-  const lastUpdate = state.lastStep(name, 'update')
   return {
     // Offer no general Acknowledge or Ignore button for the service, because each listed finding has its own.
     acknowledge: false,
@@ -68,9 +68,10 @@ function applicability({state}: Autopilot, view: ServiceView): Readonly<Record<s
     restore: isIdle && hasBackup,
     'restore-in-place': isIdle && hasBackup,
     'restore-test': isIdle && hasBackup,
-    rollback: isAvailable && lastUpdate !== undefined,
+    rollback: isAvailable && probationNote(autopilot, name, autopilot.timing.now()) !== undefined,
     start: isAvailable && power !== 'running',
     stop: isAvailable && power !== 'stopped',
+    'check-updates': isAvailable && power !== 'stopped',
     update: isAvailable && power !== 'stopped' && updates !== 0,
   }
 }

@@ -3,7 +3,7 @@ import {formatSize} from '../../../../domain/text/size.js'
 import {shortBackupId} from '../../../backup/catalog/selection.js'
 import {countsText} from '../../../backup/changes/diff.js'
 import {totalsText, type BackupDiff} from '../../../restore/browse/diff.js'
-import {Text} from '../components/advice.js'
+import {Text, Warnings} from '../components/advice.js'
 import {State} from '../components/indicators.js'
 import {Page} from '../components/layout.js'
 import {actionUrl, changesUrl, servicePath} from '../components/links.js'
@@ -18,18 +18,19 @@ interface ChangesProps {
   readonly path: string | undefined
   /** True if a deleted file can be put back. */
   readonly canRestore: (path: string) => boolean
+  readonly warnings: readonly string[]
   readonly clock: PageClock
 }
 
 const MAX_FOLDERS = 20
 
 /** Shows how a backup differs from the one before it: first by folder, then file by file. */
-export function ChangesPage({canRestore, clock, diff, path: scope, service}: ChangesProps) {
+export function ChangesPage({canRestore, clock, diff, path: scope, service, warnings}: ChangesProps) {
   const {earlier, files, later, totals} = diff
   const folders = diff.byFolder()
   const scopeWords = scope === undefined ? [] : ['--path', scope]
   return (
-    <Page title={`Changes of ${service}`} section="/">
+    <Page title={`Changes of ${service}`} section="/" isStatic>
       <h1>
         Changes of <a href={servicePath(service)}>{service}</a>
       </h1>
@@ -38,6 +39,7 @@ export function ChangesPage({canRestore, clock, diff, path: scope, service}: Cha
           ? `The backup from ${clock.dateAndAge(later.time)} has no earlier one, so all its files count as added.`
           : `From the backup of ${clock.dateAndAge(earlier.time)} to that of ${clock.dateAndAge(later.time)}.`}
       </p>
+      <Warnings texts={warnings} />
       {scope !== undefined && (
         <p>
           Only in <code>{scope}</code>. <a href={changesUrl(service, later.id)}>Show all folders</a>

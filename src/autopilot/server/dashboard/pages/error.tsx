@@ -1,12 +1,11 @@
 import type {Failure} from '../../../../domain/failure.js'
 import {Text} from '../components/advice.js'
-import {capitalized} from '../components/indicators.js'
 import {Page} from '../components/layout.js'
 
 export function ErrorPage({failed: {hint, message}}: {readonly failed: Failure}) {
   return (
-    <Page title="Error">
-      <h1 data-problem>{capitalized(message)}</h1>
+    <Page title="Error" isStatic>
+      <h1 data-problem>Error: {message}</h1>
       {hint !== undefined && (
         <p data-problem>
           <Text text={hint} />

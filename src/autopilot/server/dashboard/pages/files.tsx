@@ -1,4 +1,5 @@
 import type {Result} from 'neverthrow'
+import {compact} from '../../../../domain/compact.js'
 import type {Failure} from '../../../../domain/failure.js'
 import {homelab} from '../../../../domain/text/advice.js'
 import {counted} from '../../../../domain/text/lines.js'
@@ -8,7 +9,7 @@ import type {DeletedEntries, DeletedEntry, DeletedFiles} from '../../../restore/
 import type {Folder, FolderEntry} from '../../../restore/browse/folders.js'
 import type {Choice, Question} from '../../../restore/choice.js'
 import {questionTexts} from '../../../restore/question.js'
-import {Text} from '../components/advice.js'
+import {Text, Warnings} from '../components/advice.js'
 import {Form} from '../components/form.js'
 import {State} from '../components/indicators.js'
 import {Page} from '../components/layout.js'
@@ -51,7 +52,7 @@ export function BackupQuestionPage({clock, page, path, question, service}: Quest
   const link = (backup: string): string =>
     path === undefined ? filesUrl(service, backup) : pageUrl(service, page, backup, path)
   return (
-    <Page title={`Files of ${service}`} section="/">
+    <Page title={`Files of ${service}`} section="/" isStatic>
       <h1>Which backup of {service}?</h1>
       {reasons.map((reason) => (
         <p>{reason}</p>
@@ -94,7 +95,7 @@ export function FilesPage({
   // Deleted entries come first, so that they are not lost in a long folder.
   const rows = entries.toSorted((a, b) => Number(marked.has(b.name)) - Number(marked.has(a.name)))
   return (
-    <Page title={`Files of ${service}`} section="/">
+    <Page title={`Files of ${service}`} section="/" isStatic>
       <h1>
         Files of <a href={servicePath(service)}>{service}</a>
       </h1>
@@ -105,14 +106,7 @@ export function FilesPage({
           <a href={link(`/${segments.slice(0, index + 1).join('/')}`)}>{segment}</a>
         ))}
       </nav>
-      {[...choice.warnings, unknown, ...warnings].map(
-        (warning) =>
-          warning && (
-            <p>
-              Warning: <Text text={warning} />
-            </p>
-          ),
-      )}
+      <Warnings texts={compact([...choice.warnings, unknown, ...warnings])} />
       <p class="quiet">To see the earlier versions of a file, click its name.</p>
       {found.filter((list) => list.entries.length > 0).length > 1 && (
         <p>Several backups have deleted files. Restore from the newest one first, to get the latest versions.</p>

@@ -1,9 +1,8 @@
-import {homelab, prose, type Prose} from '../../../../domain/text/advice.js'
-import {counted} from '../../../../domain/text/lines.js'
+import {homelab, type Prose} from '../../../../domain/text/advice.js'
 import {formatDuration} from '../../../../domain/time/duration.js'
 import type {MissingFiles} from '../../../core/drivers/restorer.js'
 import {splitProse} from '../../../core/prose-lines.js'
-import type {StepRow} from '../../../core/runs/history.js'
+import {stepRemarks, type StepRow} from '../../../core/runs/history.js'
 import type {TransferStatus} from '../../../core/settings/transfer.js'
 import {Text} from '../components/advice.js'
 import {Findings, toneOfFinding, type OpenFinding} from '../components/findings.js'
@@ -114,7 +113,8 @@ export function RunPage({backupTimes, clock, findings, run, serviceOf, transfers
       <TransferList transfers={own} />
       {run.open > 0 && !run.active && (
         <p class="detail">
-          This run was interrupted. To continue it: <Text text={homelab`autopilot resume ${run.run}`} />
+          {run.waitsFor ? 'The daemon tries again by itself. To try now' : 'This run was interrupted. To continue it'}:{' '}
+          <Text text={homelab`autopilot resume ${run.run}`} />
         </p>
       )}
       <table class="steps">
@@ -134,7 +134,6 @@ export function RunPage({backupTimes, clock, findings, run, serviceOf, transfers
             const [stepTone, outcome] = withFindings(stepState(step), ofStep)
             const service = serviceOf.get(step.service)
             const backupTime = backupTimes.get(step.summary ?? '')
-            const hint = step.result?.hint
             return (
               <tr>
                 <th scope="row">
@@ -157,14 +156,11 @@ export function RunPage({backupTimes, clock, findings, run, serviceOf, transfers
                       </State>
                     </p>
                   ))}
-                  {[hint, ...backupWarnings(run, step), ...restoreLocation(step), ...undoLines(step)].map(
-                    (text) =>
-                      text !== undefined && (
-                        <small>
-                          <Text text={text} />
-                        </small>
-                      ),
-                  )}
+                  {[...stepRemarks(step), ...restoreLines(step)].map((text) => (
+                    <small>
+                      <Text text={text} />
+                    </small>
+                  ))}
                 </td>
               </tr>
             )
@@ -176,17 +172,9 @@ export function RunPage({backupTimes, clock, findings, run, serviceOf, transfers
   )
 }
 
-/** A backup that was stored is no success if it has found lost files or another problem. */
+/** A backup is shown as bad for as long as a problem that it has found is open. */
 function withFindings([tone, word]: [Tone, string], findings: readonly OpenFinding[]): [Tone, string] {
-  if (tone !== 'good' || findings.length === 0) return [tone, word]
-
-  const isBad = findings.some(({finding}) => toneOfFinding(finding) === 'bad')
-  return [isBad ? 'bad' : 'warn', `${word}, with ${counted(findings.length, 'finding')}`]
-}
-
-function backupWarnings({kind}: RunDetails, {result}: StepRow): Prose[] {
-  const warnings = kind === 'backup' || kind === 'copy' ? (result?.warnings ?? []) : []
-  return warnings.map((text) => prose`Warning: ${text}`)
+  return [tone === 'warn' && findings.some(({finding}) => toneOfFinding(finding) === 'bad') ? 'bad' : tone, word]
 }
 
 /** Returns the result of a restore of missing files. Until the restore has ended, `missing` holds the requested paths. */
@@ -194,21 +182,10 @@ function filesPutBack({result: {missing} = {}}: StepRow): MissingFiles | undefin
   return missing !== undefined && 'problems' in missing ? missing : undefined
 }
 
-/** Returns the lines that describe the guest, folder or missing files that a restore has created. */
-function restoreLocation(step: StepRow): Prose[] {
-  const {name, node, summary, target, vmid} = step.result ?? {}
-  if (filesPutBack(step) !== undefined) return splitProse(summary ?? '', '\n')
-  if (typeof vmid === 'number') return [`${String(name)} (${vmid}) on ${String(node)}`]
-  if (typeof target !== 'string' || target === '/') return []
-  // Prefer the restore's summary, which names the exact folder. For example, restoring /srv/photos to /tmp/out creates
-  // /tmp/out/srv/photos.
-  return summary !== undefined ? splitProse(summary, '\n') : [`The restored files are in ${target}`]
-}
-
-/** Returns the lines that say where an in-place restore moved the previous files, and how to undo the restore. */
-function undoLines({result = {}}: StepRow): Prose[] {
-  const {summary, undoCommand} = result
-  return undoCommand !== undefined && summary !== undefined ? splitProse(summary, '\n').slice(1) : []
+/** Returns what the command prints after a restore: where the data is, and how to start, connect or undo it. */
+function restoreLines({result = {}}: StepRow): Prose[] {
+  const {notes = [], summary = ''} = result
+  return splitProse(summary, '\n').filter((line) => line !== '' && !notes.some((note) => String(note) === String(line)))
 }
 
 function durationOf({endedAt, outcome, startedAt}: StepRow, now: number): string {

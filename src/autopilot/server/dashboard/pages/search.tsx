@@ -2,8 +2,9 @@ import {homelab} from '../../../../domain/text/advice.js'
 import {counted} from '../../../../domain/text/lines.js'
 import {formatSize} from '../../../../domain/text/size.js'
 import {problemOf} from '../../../backup/catalog/verdict.js'
+import {leftOutNotes} from '../../../backup/external.js'
 import type {Match, SearchResult} from '../../../restore/browse/search.js'
-import {Text} from '../components/advice.js'
+import {Text, Warnings} from '../components/advice.js'
 import {State} from '../components/indicators.js'
 import {Page} from '../components/layout.js'
 import {actionUrl, servicePath} from '../components/links.js'
@@ -24,15 +25,18 @@ interface SearchProps {
 /** Lists the versions of the files with a name. Its restore links only open a preview, which the user then confirms. */
 export function SearchPage({found, ...props}: SearchProps) {
   const {pattern, service} = props
-  const {gaps = [], matches = [], searched = 0, warnings = []} = found ?? {}
+  const {gaps = [], leftOut = [], matches = [], searched = 0, warnings = []} = found ?? {}
   return (
-    <Page title={`Find a file of ${service}`} section="/">
+    <Page title={`Find a file of ${service}`} section="/" isStatic>
       <h1>
         Find a file of <a href={servicePath(service)}>{service}</a>
       </h1>
       <SearchForm service={service} pattern={pattern} />
-      {[...gaps, ...warnings].map((text) => (
-        <p>Warning: {text}</p>
+      <Warnings texts={[...gaps, ...warnings]} />
+      {leftOutNotes(leftOut, pattern).map((note) => (
+        <p>
+          <Text text={note} />
+        </p>
       ))}
       {found && (
         <p class="quiet">
@@ -72,7 +76,8 @@ function MatchRow({actionFor, clock, match, service}: Omit<SearchProps, 'found'>
         {isDeleted && <State tone="warn">deleted</State>}
         <p class="detail" title={backup.id}>
           {modifiedAt !== undefined && `Modified ${clock.text(modifiedAt * 1000)}. `}
-          Last backed up {clock.dateAndAge(backup.time)}. {problemOf(backup) && 'That backup has a problem.'}
+          Last backed up {clock.dateAndAge(backup.time)}
+          {backup.from && ` by ${backup.from}`}. {problemOf(backup) && 'That backup has a problem.'}
         </p>
       </td>
       <td class="number">{sizeBytes !== undefined && formatSize(sizeBytes)}</td>

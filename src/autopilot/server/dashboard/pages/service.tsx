@@ -3,9 +3,11 @@ import {guestNoun, type Guest} from '../../../../domain/guest.js'
 import {counted} from '../../../../domain/text/lines.js'
 import {formatSize} from '../../../../domain/text/size.js'
 import {formatDuration} from '../../../../domain/time/duration.js'
+import type {BackupSchedule} from '../../../backup/catalog/next-backup.js'
 import type {TransferStatus} from '../../../core/settings/transfer.js'
 import {resultText} from '../../../monitoring/checks/reports.js'
-import {Text} from '../components/advice.js'
+import type {UpdateSummary} from '../../../updates/overview.js'
+import {Text, Warnings} from '../components/advice.js'
 import {BackupList} from '../components/backup-list.js'
 import {BackupGaps, Findings, openFindings} from '../components/findings.js'
 import {canAct} from '../components/form.js'
@@ -22,12 +24,15 @@ import {
   problemLines,
   ProblemLines,
   RestoreTestState,
+  WorkBadge,
 } from '../components/service-states.js'
 import {TransferList} from '../components/transfers.js'
+import {Updates} from '../components/updates.js'
 import type {ServiceDetails} from '../data/facts.js'
 import type {PageClock} from '../data/page-clock.js'
 import type {OfferedAction} from '../data/service-actions.js'
 import type {ServiceView} from '../data/service-views.js'
+import type {AllBackups} from '../data/slow-facts.js'
 
 interface ServiceProps {
   readonly service: ServiceView<ServiceDetails>
@@ -39,11 +44,17 @@ interface ServiceProps {
   /** The URL that a script calls to report success. Only for a service with a `push` health check. */
   readonly pushUrl?: string | undefined
   readonly transfers: readonly TransferStatus[]
+  readonly allBackups: AllBackups | undefined
+  readonly schedule: BackupSchedule | undefined
+  /** The section about rolling snapshots, for a guest that may have some. */
+  readonly snapshots: Child
+  /** The result of its last update check, if it is set up for updates. */
+  readonly updateRows: readonly UpdateSummary[]
   readonly clock: PageClock
 }
 
 export function ServicePage(props: ServiceProps) {
-  const {clock, hasFiles, pushUrl, service, transfers} = props
+  const {allBackups, clock, hasFiles, pushUrl, service, snapshots, transfers, updateRows} = props
   const {health, history, isMuted, mutedUntil, name, since, updates = 0} = service
   const problems = problemLines(service, clock)
   const tone = overallTone(service) === 'bad' ? 'bad' : 'warn'
@@ -54,6 +65,7 @@ export function ServicePage(props: ServiceProps) {
         <p>
           <HealthState service={service} />
           {since !== undefined && <span class="quiet"> since {clock.text(Date.parse(since))}</span>}{' '}
+          <WorkBadge service={service} />
           {updates > 0 && <span class="badge">{counted(updates, 'update')}</span>}
           {isMuted && (
             <span class="badge">
@@ -72,10 +84,11 @@ export function ServicePage(props: ServiceProps) {
           </li>
         </ul>
       )}
+      <Warnings texts={[...(service.certificateWarnings ?? []), ...(service.openWarnings ?? [])]} />
       <Findings findings={openFindings([service])} hasFiles={hasFiles} clock={clock} />
       <ActionBar {...props} />
       <TransferList transfers={transfers} />
-      <Protection service={service} clock={clock} />
+      <Protection {...props} />
       <Placement {...props} />
       {service.lastReport !== undefined && (
         <p>
@@ -91,8 +104,10 @@ export function ServicePage(props: ServiceProps) {
       <section aria-labelledby="backups">
         <h2 id="backups">Backups</h2>
         <BackupGaps service={service} />
-        <BackupList service={service} hasFiles={hasFiles} clock={clock} />
+        <BackupList service={service} all={allBackups} hasFiles={hasFiles} clock={clock} />
       </section>
+      {snapshots}
+      {updateRows.length > 0 && <Updates rows={updateRows} clock={clock} />}
       <RestoreHistory service={service} clock={clock} />
       {(health !== undefined || history.checks.length > 0) && <HealthHistory service={service} clock={clock} />}
       <RecentRuns service={service} clock={clock} />
@@ -128,13 +143,21 @@ function Fact({children, label}: {readonly label: string; readonly children?: Ch
   )
 }
 
-function Protection({clock, service}: Pick<ServiceProps, 'clock' | 'service'>) {
+function Protection({clock, schedule, service}: ServiceProps) {
   const {copies = [], notLoadTested = [], notTestable, restoreSeconds} = service
   return (
     <dl class="facts">
       <Fact label="Last backup">
         <BackupState service={service} clock={clock} />
       </Fact>
+      {schedule && (
+        <Fact label="Next backup">
+          {schedule.nextAt === undefined ? 'never' : clock.at(schedule.nextAt)}
+          <small>
+            schedule {schedule.schedule} ({schedule.timeZone}){schedule.job && `, by job ${schedule.job}`}
+          </small>
+        </Fact>
+      )}
       {copies.map((copy) => (
         <Fact label={`Copy: ${copy.place}`}>
           <CopyState service={service} copy={copy} clock={clock} />

@@ -1,6 +1,8 @@
 import {formatSize} from '../../../../domain/text/size.js'
 import {problemOf} from '../../../backup/catalog/verdict.js'
+import {isExternalBackup} from '../../../backup/external.js'
 import type {Versions} from '../../../platforms/files/versions.js'
+import {Warnings} from '../components/advice.js'
 import {State} from '../components/indicators.js'
 import {Page} from '../components/layout.js'
 import {actionUrl, servicePath} from '../components/links.js'
@@ -19,16 +21,14 @@ interface VersionsProps extends Versions {
 /** Lists the backups in which a file differs. Its restore links only open a preview, which the user then confirms. */
 export function VersionsPage({canRestore, clock, path, service, versions, warnings}: VersionsProps) {
   return (
-    <Page title={`Versions of a file of ${service}`} section="/">
+    <Page title={`Versions of a file of ${service}`} section="/" isStatic>
       <h1>
         Versions of a file of <a href={servicePath(service)}>{service}</a>
       </h1>
       <p>
         <code>{path}</code>
       </p>
-      {warnings.map((warning) => (
-        <p>Warning: {warning}</p>
-      ))}
+      <Warnings texts={warnings} />
       {versions.length === 0 && <p>No backup has this file.</p>}
       {versions.length > 0 && (
         <div class="files">
@@ -47,14 +47,15 @@ export function VersionsPage({canRestore, clock, path, service, versions, warnin
               {versions.map(({backup, sizeBytes}) => (
                 <tr>
                   <td class="text" title={backup.id}>
-                    {clock.dateAndAge(backup.time)} {problemOf(backup) && <State tone="warn">has a problem</State>}
+                    {clock.dateAndAge(backup.time)} {problemOf(backup) && <State tone="warn">has a problem</State>}{' '}
+                    <small>{backup.from}</small>
                   </td>
                   <td class="number">{formatSize(sizeBytes)}</td>
                   <td class="number">
                     <a href={pageUrl(service, 'download', backup.id, path)}>Download</a>
                   </td>
                   <td class="number">
-                    {canRestore && (
+                    {canRestore && !isExternalBackup(backup) && (
                       <a href={actionUrl(service, 'restore-in-place', {backup: backup.id, ...selectionFields([path])})}>
                         Restore
                       </a>

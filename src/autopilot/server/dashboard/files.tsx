@@ -1,3 +1,4 @@
+import {posix} from 'node:path'
 import {Readable} from 'node:stream'
 import type {HttpBindings} from '@hono/node-server'
 import type {Context, Hono} from 'hono'
@@ -15,9 +16,8 @@ import {findDeleted} from '../../restore/browse/deleted.js'
 import {backupBefore, diffBackups} from '../../restore/browse/diff.js'
 import {download} from '../../restore/browse/download.js'
 import {FolderBrowser} from '../../restore/browse/folders.js'
-import {findPath} from '../../restore/browse/listing.js'
 import {canPutBack, canRestoreInPlace, isSearchable, searchFiles, type Match} from '../../restore/browse/search.js'
-import {chooseForRestore, optionsOf, type Choice, type Question} from '../../restore/choice.js'
+import {chooseForRestore, type Choice, type Question} from '../../restore/choice.js'
 import type {Pages} from './actions.js'
 import {ChangesPage} from './pages/changes.js'
 import {BackupQuestionPage, FilesPage} from './pages/files.js'
@@ -89,20 +89,13 @@ export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showErro
 
   app.get('/services/:name/versions', async (c) => {
     const fresh = autopilot.fresh()
-    const found = await chosen(c, fresh)
-    if (found.isErr()) return showError(c, found.error)
-
-    const {service, verdict} = found.value
-    // This backup only resolves the path. The user chooses among the versions in all backups.
-    const {backup} = optionsOf(verdict).at(-1)!
-    const wanted = {wanted: c.req.query('path') ?? '', isExact: true}
-    const listed = await findPath(fresh, service, backup, wanted).andThen(({path}) =>
-      findVersions(fresh, service, path, {withExternal: true}).map((versions) => ({...versions, path})),
-    )
-    if (listed.isErr()) return showError(c, listed.error)
-
-    const canRestore = fresh.drivers.source(service).capabilities.partInPlace === true
-    return show(c, <VersionsPage {...listed.value} service={service.name} canRestore={canRestore} clock={clock()} />)
+    const path = posix.resolve('/', c.req.query('path') ?? '')
+    const page = await serviceOf(c).asyncAndThen((service) => {
+      const canRestore = fresh.drivers.source(service).capabilities.partInPlace === true
+      const found = findVersions(fresh, service, path, {withExternal: true})
+      return found.map((versions) => ({...versions, service: service.name, path, canRestore}))
+    })
+    return page.isOk() ? show(c, <VersionsPage {...page.value} clock={clock()} />) : showError(c, page.error)
   })
 
   app.get('/services/:name/find', async (c) => {

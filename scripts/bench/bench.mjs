@@ -8,7 +8,7 @@
  *     npm run bench -- audit             the requests and memory of `backup audit` for 200 guests
  *     npm run bench -- agents            `doctor` and the daemon with 100 VMs, of which ten have a hung agent
  *     npm run bench -- tasks             the mean wait after a task has ended, for tasks of 5 to 40 seconds
- *     npm run bench -- lab               create, snapshot, reset and delete guests, beside a plain script (8 minutes)
+ *     npm run bench -- lab               create, snapshot, reset and delete guests, beside a plain script, and `apply` (10 minutes)
  *     npm run bench -- changes           the time and memory to compare two backups of a million files
  *     npm run bench -- updates           `update --check` with 5 and 50 projects, and with 20,000 tags (needs root)
  *     npm run bench -- scale             the growth of CPU time with ten times the guests, services and archives (Linux)

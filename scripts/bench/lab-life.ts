@@ -1,6 +1,7 @@
 /** Times the life of a lab on the simulator at real speed, beside a plain script that checks nothing. */
 
 import {execFile} from 'node:child_process'
+import fs from 'node:fs'
 import https from 'node:https'
 import path from 'node:path'
 import {json} from 'node:stream/consumers'
@@ -22,6 +23,7 @@ const APPLIANCE = 'debian-12'
 
 const MAX_RATIO = 1.15
 const MAX_PHASE_RATIO = 1.3
+const MAX_APPLY_RATIO = 1.2
 /** The start of the program dominates a shorter phase. */
 const MIN_PHASE_SECONDS = 3
 
@@ -49,6 +51,32 @@ const LABS: readonly Lab[] = [
   {title: '8 containers', type: 'lxc', count: 8, nodes: ['pve1']},
 ]
 
+/** The guests of the phase `create`, as a resource file. */
+function resourceOf({count, nodes, type}: Lab): object {
+  const source =
+    type === 'qemu'
+      ? {kind: 'vm', template: 'ubuntu-22.04', storage: 'nas'}
+      : {kind: 'lxc', template: APPLIANCE, storage: 'local-lvm'}
+  const node = nodes.length === 1 ? nodes[0] : 'auto'
+  return {...source, name: 'lab', count, node, memory: '256MiB', tags: ['lab'], start: true}
+}
+
+function runHomelab(line: string, simulator: Simulator, program: Program): Promise<unknown> {
+  const env = {
+    ...program.environment,
+    HOMELAB_ENDPOINTS: simulator.url,
+    HOMELAB_FINGERPRINT: simulator.fingerprint,
+    HOMELAB_TOKEN_ID: simulator.tokenId,
+    HOMELAB_TOKEN_SECRET: simulator.tokenSecret,
+  }
+  return promisify(execFile)(process.execPath, [program.homelab, ...line.split(' ')], {cwd: program.scratch, env})
+}
+
+function withApply(lab: Lab, simulator: Simulator, program: Program): RunPhase {
+  fs.writeFileSync(path.join(program.scratch, 'lab.json'), JSON.stringify(resourceOf(lab)))
+  return () => runHomelab('apply -f lab.json --yes', simulator, program)
+}
+
 /** The VMs are on the shared storage of their template, and the containers on local storage. */
 function withHomelab({count, nodes, type}: Lab, simulator: Simulator, program: Program): RunPhase {
   const topic = type === 'qemu' ? 'vm' : 'lxc'
@@ -60,15 +88,7 @@ function withHomelab({count, nodes, type}: Lab, simulator: Simulator, program: P
     reset: 'snapshot rollback -l tag=lab fresh --yes',
     delete: `${topic} delete -l tag=lab --force --yes`,
   }
-  const env = {
-    ...program.environment,
-    HOMELAB_ENDPOINTS: simulator.url,
-    HOMELAB_FINGERPRINT: simulator.fingerprint,
-    HOMELAB_TOKEN_ID: simulator.tokenId,
-    HOMELAB_TOKEN_SECRET: simulator.tokenSecret,
-  }
-  return (phase) =>
-    promisify(execFile)(process.execPath, [program.homelab, ...lines[phase].split(' ')], {cwd: program.scratch, env})
+  return (phase) => runHomelab(lines[phase], simulator, program)
 }
 
 function withScript({count, nodes, type}: Lab, {tokenId, tokenSecret, url}: Simulator): RunPhase {
@@ -128,7 +148,12 @@ function withScript({count, nodes, type}: Lab, {tokenId, tokenSecret, url}: Simu
 }
 
 /** The seconds of each phase, on a new cluster. */
-async function timePhases(root: string, client: (simulator: Simulator) => RunPhase, speed = 1): Promise<number[]> {
+async function timePhases(
+  root: string,
+  client: (simulator: Simulator) => RunPhase,
+  speed = 1,
+  phases: readonly Phase[] = PHASES,
+): Promise<number[]> {
   const {startSimulator} = await import(pathToFileURL(path.join(root, 'dist/simulator/index.js')).href)
   const simulator: Simulator = await startSimulator({fixture: 'demo', speed})
   try {
@@ -139,7 +164,7 @@ async function timePhases(root: string, client: (simulator: Simulator) => RunPha
 
     const run = client(simulator)
     const seconds: number[] = []
-    for (const phase of PHASES) {
+    for (const phase of phases) {
       if (phase === 'delete') await simulator.advance(LOCK_SECONDS)
 
       const startMs = performance.now()
@@ -180,6 +205,10 @@ export async function benchLabLife(program: Program): Promise<{rows: string[][];
       const seconds = script[index]!
       add(`  ${phase}`, ours[index]!, seconds, seconds > MIN_PHASE_SECONDS ? MAX_PHASE_RATIO : undefined)
     }
+
+    const apply = (simulator: Simulator) => withApply(lab, simulator, program)
+    await timePhases(program.root, apply, WARM_UP_SPEED, ['create'])
+    add('  apply, beside create', sum(await timePhases(program.root, apply, 1, ['create'])), ours[0]!, MAX_APPLY_RATIO)
   }
 
   return {rows, missed}

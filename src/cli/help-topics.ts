@@ -56,7 +56,7 @@ export const TOPIC_GROUPS = new Map<string, Readonly<Record<string, readonly str
     {
       'EVERYDAY COMMANDS': ['vm', 'lxc', 'snapshot', 'backup', 'cluster', 'node', 'task'],
       'STORAGE, TEMPLATES AND BACKUP JOBS': ['storage', 'template', 'iso', 'image', 'snippet', 'job'],
-      'CONFIGURATION AS FILES': ['export', 'diff', 'apply', 'history', 'undo'],
+      'CONFIGURATION AS FILES': ['export', 'diff', 'apply', 'destroy', 'history', 'undo'],
       NETWORKING: ['network', 'firewall', 'sdn'],
       'AVAILABILITY AND PLACEMENT': ['ha', 'replication', 'placement'],
       'USERS AND PERMISSIONS': ['user', 'group', 'token', 'role', 'acl', 'realm', 'pool'],

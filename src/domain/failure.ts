@@ -192,3 +192,8 @@ export function exitCodeTable(): ExitCodeMeaning[] {
     kinds: kinds.filter(([, exitCode]) => exitCode === code).map(([kind]) => kind),
   }))
 }
+
+/** Adds the subject to the message of a failure. */
+export function prefixed(subject: string, cause: Failure): Failure {
+  return {...cause, message: `${subject}: ${cause.message}`}
+}

@@ -25,8 +25,6 @@ import {checkOverlap, parseSetOptions} from './set-flag.js'
 interface ContainerInputEnvironment extends InputEnvironment {
   /** Public SSH keys for root, one per line. */
   readonly sshKeys?: readonly string[]
-  /** True to create mount points exactly as given, without including them in backups by default. */
-  readonly hasExactMounts?: boolean
 }
 
 const SOURCES = ['template', 'oci'] as const
@@ -66,7 +64,7 @@ export function containerRequest(
       setup: {
         ...setup,
         nets: numberedNets(setup.nets),
-        mounts: environment.hasExactMounts ? setup.mounts : setup.mounts.map(withBackupDefault),
+        mounts: setup.mounts.map(withBackupDefault),
       },
       fetch: {download, ...defined({pull, templateStorage})},
     })),

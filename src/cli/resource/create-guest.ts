@@ -1,7 +1,8 @@
-import type {Result, ResultAsync} from 'neverthrow'
+import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import type {ZodMiniType} from 'zod/mini'
 import type {ContextSettings} from '../../config/configuration.js'
 import type {AppEnvironment} from '../../config/locations.js'
+import {keyWithUserData} from '../../domain/create/access-defaults.js'
 import {defined} from '../../domain/defined.js'
 import {fail, failAsync, type Failure} from '../../domain/failure.js'
 import {configKind} from '../../domain/guest-config/keys.js'
@@ -10,10 +11,13 @@ import {isDocument, type Desired, type Document} from '../../domain/resource/res
 import {homelab, prose} from '../../domain/text/advice.js'
 import type {Secret} from '../../domain/text/secret.js'
 import type {ContainerCreateRequest, VmCreateRequest} from '../../services/create/request.js'
+import type {BaseCommand} from '../base-command.js'
 import {containerSpec} from '../create/container-options.js'
 import {containerRequest} from '../create/container.js'
 import type {GuestFileOptions, InputEnvironment} from '../create/description.js'
 import {keysOfFile, withClass} from '../create/read.js'
+import {connectSetupScript} from '../create/setup-script.js'
+import {withUserData} from '../create/user-data-flag.js'
 import {vmSpec} from '../create/vm-options.js'
 import {vmRequest} from '../create/vm.js'
 import {readDefaultKey} from '../process/ssh-keys.js'
@@ -24,9 +28,31 @@ const APPLIED_LATER = new Set(['protection', 'start'])
 /**
  * Builds the request that `vm create -f` or `lxc create -f` would build for a document, with the defaults and the machine class.
  * Keys and forms that only resource files have are left out.
+ * @param agentTimeoutMs the value of `--timeout`
  * @returns a `usage` failure for an invalid value, or `not-found` for an unknown class
  */
 export function guestRequestOf(
+  command: BaseCommand,
+  desired: Desired,
+  password: Secret | undefined,
+  agentTimeoutMs: number | undefined,
+): ResultAsync<ContainerCreateRequest | VmCreateRequest, Failure> {
+  const {environment} = command
+  const {userData} = desired
+  return safeTry<ContainerCreateRequest | VmCreateRequest, Failure>(async function* () {
+    const request = yield* describedRequest(desired, password, await command.settings(), environment)
+    if (userData === undefined) return ok(request)
+    if ('setup' in request) {
+      return ok({...request, setupScript: await connectSetupScript(command, userData, environment)})
+    }
+
+    const defaultKey = keyWithUserData(request.defaultKey ?? 'declined', userData)
+    // The VM starts only when it has all the settings of its file.
+    return withUserData(request, userData, agentTimeoutMs).map((vm) => ({...vm, defaultKey, start: false}))
+  })
+}
+
+function describedRequest(
   {document, kind}: Desired,
   password: Secret | undefined,
   context: ContextSettings,
@@ -54,6 +80,7 @@ export function guestRequestOf(
 
       return build(options, {context, waitFor: [], ...defined({machineClass, password})}).asyncMap(async (request) => ({
         ...request,
+        hasSiblings: Number(document['count']) > 1,
         defaultKey: namesKeys(document) ? ('declined' as const) : await readDefaultKey(environment.home),
       }))
     })
@@ -62,7 +89,7 @@ export function guestRequestOf(
   if (kind === 'lxc') {
     return read(containerSpec, (options, input) =>
       keysOfFile(options.sshKeys, 'sshKeys').andThen((sshKeys) =>
-        containerRequest(options, {...input, ...defined({sshKeys}), hasExactMounts: true}),
+        containerRequest(options, {...input, ...defined({sshKeys})}),
       ),
     )
   }

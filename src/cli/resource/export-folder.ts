@@ -5,19 +5,20 @@ import {replaceFile} from '../../config/replace-file.js'
 import {compact} from '../../domain/compact.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {keyOf, type Desired, type Document} from '../../domain/resource/resource.js'
-import {filePaths, fileText, headerOf, pathStem} from '../../services/resource/export-files.js'
+import {filePaths, fileText, hasHeaderOf, pathStem} from '../../services/resource/export-files.js'
 import {withEarlierValue, type Exported} from '../../services/resource/export.js'
 import {isNested, resourceKindOf} from '../../services/resource/stages.js'
 import {readTextFile} from '../process/read-file.js'
 import {DocumentParser} from './documents.js'
 import {resourceFiles} from './files.js'
+import {userDataTest} from './user-data.js'
 
 /** A file in the folder of an export. */
 interface ExistingFile {
   /** Relative to the folder. */
   readonly path: string
   readonly text: string
-  /** Empty if the file is invalid. */
+  /** Empty if the file is invalid, or is user data. */
   readonly resources: readonly Desired[]
 }
 
@@ -52,17 +53,21 @@ export class ExportFolder {
 
     const parser = new DocumentParser()
     return resourceFiles('.', folder).asyncMap(async (names) => {
-      const files: ExistingFile[] = []
+      const texts: {name: string; path: string; text: string}[] = []
       for (const name of names) {
-        const text = await readTextFile(path.join(folder, name)).unwrapOr('')
-        const resources = parser.parse(text, name).unwrapOr([])
-        files.push({
-          path: name.replaceAll(path.sep, '/'),
-          text,
-          resources: resources.filter((resource) => !isNested(resource)),
-        })
+        const file = path.join(folder, name)
+        texts.push({name, path: file, text: await readTextFile(file).unwrapOr('')})
       }
 
+      const isUserData = userDataTest(texts)
+      const files = texts.map((file): ExistingFile => {
+        const resources = isUserData(file) ? [] : parser.parse(file.text, file.name).unwrapOr([])
+        return {
+          path: file.name.replaceAll(path.sep, '/'),
+          text: file.text,
+          resources: resources.filter((resource) => !isNested(resource)),
+        }
+      })
       return new ExportFolder(folder, files)
     })
   }
@@ -160,8 +165,7 @@ export class ExportFolder {
 
 /** A copy that was changed to describe another resource still has the header of the original, and belongs to the user. */
 function exportedIn({resources: [resource, ...others], text}: ExistingFile): Desired | undefined {
-  const isExported =
-    resource !== undefined && others.length === 0 && text.replace('\r\n', '\n').startsWith(headerOf(resource))
+  const isExported = resource !== undefined && others.length === 0 && hasHeaderOf(resource, text)
   return isExported ? resource : undefined
 }
 

@@ -1,18 +1,30 @@
 import {createHash} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
+import {isDeepStrictEqual} from 'node:util'
 import {err, ok, Result} from 'neverthrow'
 import {problemsFailure, type ConfigProblem} from '../../config/problem.js'
 import {readTextBytes} from '../../config/read-text.js'
 import {fail, type Failure} from '../../domain/failure.js'
+import {CLOUD_CONFIG_HEADER, JINJA_HEADER} from '../../domain/guest-config/user-data-settings.js'
 import {byName} from '../../domain/resource/format.js'
 import {keyOf, type Desired} from '../../domain/resource/resource.js'
 import {homelab, prose} from '../../domain/text/advice.js'
+import {hasHeaderOf} from '../../services/resource/export-files.js'
 import {resourceTitle} from '../../services/resource/report.js'
 import {isNested} from '../../services/resource/stages.js'
 import {readStdin, readTextFile} from '../process/read-file.js'
 import type {Runtime} from '../process/runtime.js'
 import {DocumentParser} from './documents.js'
+import {attachUserData, userDataTest} from './user-data.js'
+
+interface FoundFile {
+  /** The path as the user would type it. */
+  readonly name: string
+  readonly path: string
+  /** The applied folder, or that of a single applied file. Undefined for stdin. */
+  readonly folder: string | undefined
+}
 
 /** Files in a repository that are YAML or JSON, but describe no resources. */
 const OTHER_FILES = /^(\.|node_modules$)|\.schema\.json$/
@@ -29,20 +41,36 @@ function isConfigFile(file: string): boolean {
  * Reads resources from files, from folders and their subfolders, or from stdin for `-`.
  * @returns a `usage` failure with every problem of every file, also if they describe nothing at all
  */
-export async function loadResources(paths: readonly string[], runtime: Runtime): Promise<Result<Desired[], Failure>> {
-  const files = Result.combine(paths.map((given) => (given === '-' ? ok([given]) : resourceFiles(given, runtime.cwd))))
+export async function loadResources(
+  paths: readonly string[],
+  runtime: Runtime,
+  {readsUserData = true} = {},
+): Promise<Result<Desired[], Failure>> {
+  const files = Result.combine(paths.map((given) => filesOf(given, runtime.cwd)))
   if (files.isErr()) return err(files.error)
 
-  const parser = new DocumentParser()
-  const desired: Desired[] = []
   const problems: ConfigProblem[] = []
-  for (const file of new Set(files.value.flat())) {
-    const text = await (file === '-' ? readStdin(runtime) : readTextFile(path.resolve(runtime.cwd, file)))
-    const parsed = text
-      .mapErr(({hint = 'make it readable', message}): ConfigProblem[] => [{file, message, remedy: hint}])
-      .andThen((content) => parser.parse(content, file === '-' ? 'stdin' : file))
-    if (parsed.isOk()) desired.push(...parsed.value)
-    else problems.push(...parsed.error)
+  const texts: (FoundFile & {readonly text: string})[] = []
+  for (const file of new Map(files.value.flat().map((found) => [found.name, found])).values()) {
+    const text = await (file.folder === undefined ? readStdin(runtime) : readTextFile(file.path))
+    if (text.isOk()) texts.push({...file, text: text.value})
+    else problems.push({file: file.name, message: text.error.message, remedy: text.error.hint ?? 'make it readable'})
+  }
+
+  const parser = new DocumentParser()
+  const isUserData = userDataTest(texts)
+  const desired: Desired[] = []
+  for (const file of texts.filter((found) => !isUserData(found))) {
+    const parsed = parser.parse(file.text, file.folder === undefined ? 'stdin' : file.name)
+    if (parsed.isErr()) problems.push(...(isCloudConfig(file.text) ? [unusedUserData(file.name)] : parsed.error))
+
+    for (const described of parsed.unwrapOr([])) {
+      const resource = {...described, takesDefaults: !hasHeaderOf(described, file.text)}
+      const complete = readsUserData ? await attachUserData(resource, file.path, file.folder) : ok(resource)
+      if (complete.isOk()) desired.push(complete.value)
+      // All guests of a count have the same problem.
+      else if (!isDeepStrictEqual(problems.at(-1), complete.error)) problems.push(complete.error)
+    }
   }
 
   problems.push(...duplicates(desired))
@@ -51,6 +79,28 @@ export async function loadResources(paths: readonly string[], runtime: Runtime):
   return fail('usage', `no resources found in ${paths.join(', ')}`, {
     hint: prose`To write the cluster as files: ${homelab`proxmox export --to DIR`}`,
   })
+}
+
+function filesOf(given: string, cwd: string): Result<FoundFile[], Failure> {
+  const absolute = path.resolve(cwd, given)
+  if (given === '-') return ok([{name: given, path: absolute, folder: undefined}])
+
+  return resourceFiles(given, cwd).map((names) =>
+    names.map((name) => ({
+      name,
+      path: path.resolve(cwd, name),
+      folder: name === given ? path.dirname(absolute) : absolute,
+    })),
+  )
+}
+
+function isCloudConfig(text: string): boolean {
+  return CLOUD_CONFIG_HEADER.test(text.trimStart().replace(JINJA_HEADER, ''))
+}
+
+/** Replaces the parser's problems, which can quote the secrets in the file. */
+function unusedUserData(file: string): ConfigProblem {
+  return {file, message: 'is a cloud-config file that no guest uses', remedy: 'name it under userData, or remove it'}
 }
 
 /**

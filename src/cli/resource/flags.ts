@@ -21,18 +21,25 @@ const setFlag = Flags.custom<string>({
   ),
 })
 
+/** The flags that `destroy` shares with `apply --prune`. */
+export const pruneFlags = {
+  set: setFlag({
+    description:
+      'Name of this set of files, which marks its guests. Default: derived from the absolute path of the files.',
+  }),
+  'allow-no-backup': Flags.boolean({description: 'Delete guests even if they have no backup from the last 24 hours.'}),
+}
+
 /** Flags that change the plan, so `diff` takes them as well as `apply`. */
 export const planFlags = {
   prune: Flags.boolean({description: 'Delete the guests that this set of files created and no longer describes.'}),
-  set: setFlag({
-    description: 'Name of this set of files, for --prune. Default: derived from the absolute path of the files.',
-  }),
-  'allow-no-backup': Flags.boolean({description: 'Delete guests even if they have no backup from the last 24 hours.'}),
+  ...pruneFlags,
   'allow-root-options': Flags.boolean({
     description: 'Let the files change root-only options of guests. This gives their author root access to the node.',
   }),
   'empty-disks': Flags.boolean({
-    description: 'Create guests that have no template or image, such as exported ones, with empty disks.',
+    description:
+      'Create guests that have no template or image, such as exported ones, with empty disks. Not for templates.',
   }),
   secrets: Flags.boolean({
     description: 'Also send the secrets of resources that already exist. Secrets cannot be compared.',

@@ -2,6 +2,7 @@ import {diffArrays} from 'diff'
 import {isDocument, type Difference, type FileValue} from '../../domain/resource/resource.js'
 import {joinProse, mapText, prose, sentences, type Prose} from '../../domain/text/advice.js'
 import {differs, type Applied} from '../../services/resource/apply.js'
+import type {Destroyed} from '../../services/resource/destroy.js'
 import type {ResourceProblem, ResourceReport} from '../../services/resource/report.js'
 import type {View} from '../output/format.js'
 
@@ -38,8 +39,8 @@ export function changesText(reports: readonly ResourceReport[]): Prose {
   return joinProse([...lines, '', `${countsText({...counts, unchanged: count('none')})}.`], '\n')
 }
 
-/** The result of `apply` and `undo`. It says "ok" only if the second comparison found no difference. */
-export function appliedText({applied, ok, remaining, restarted}: Applied): Prose {
+/** The result of `apply`, `destroy` and `undo`. It says "ok" only if the second comparison found no difference. */
+export function appliedText({applied, kept = [], ok, remaining, restarted}: Applied & Partial<Destroyed>): Prose {
   const count = (...actions: string[]) => applied.filter(({action}) => actions.includes(action)).length
   const counts = {
     created: count('create'),
@@ -52,7 +53,7 @@ export function appliedText({applied, ok, remaining, restarted}: Applied): Prose
   const left = remaining.filter(differs).length
   const ending = waiting === 0 ? '' : `; ${waiting} waiting for a restart`
   const last = ok ? `ok: ${done}${ending}` : `not ok: ${done}; ${left} still different or unknown${ending}`
-  return joinProse([...remaining.flatMap((report) => reportLines(report, false)), last], '\n')
+  return joinProse([...[...kept, ...remaining].flatMap((report) => reportLines(report, false)), last], '\n')
 }
 
 /** Shows a text about resources. `-o name` and `-o csv` list the resources that differ or were changed. */

@@ -29,22 +29,37 @@ export abstract class ResourceCommand extends UndoableCommand {
     flags: ChangeFlags & PlanFlags,
   ): Promise<{desired: Desired[]; settings: ApplySettings}> {
     const desired = await this.unwrap(loadResources(paths, this.runtime))
-    const set = flags.set ?? defaultSetName(paths, this.runtime.cwd)
-    if (flags.prune && set === undefined) {
-      this.fail('usage', '--prune needs the name of the set when the files come from standard input', {
-        hint: 'Add --set NAME',
-      })
-    }
+    const set = flags.prune
+      ? this.requireSet(paths, flags.set, '--prune')
+      : (flags.set ?? defaultSetName(paths, this.runtime.cwd))
 
-    const choices = {
+    const choices: ApplySettings = {
       prune: flags.prune,
       allowNoBackup: flags['allow-no-backup'],
       refuseRootOptions: !flags['allow-root-options'],
       emptyDisks: flags['empty-disks'],
       sendSecrets: flags.secrets,
       templates: templateBuilder(this, flags),
+      guestRequest: (guest, password) =>
+        ResultAsync.fromSafePromise(import('./create-guest.js')).andThen(({guestRequestOf}) =>
+          guestRequestOf(this, guest, password, flags.timeout),
+        ),
     }
-    return {desired, settings: {...(await this.applySettings()), ...choices, ...defined({set})}}
+    return {
+      desired,
+      settings: {...(await this.applySettings()), ...choices, ...defined({set, parallel: flags.parallel})},
+    }
+  }
+
+  /** The name of the set whose guests are to be deleted. */
+  protected requireSet(paths: readonly string[], named: string | undefined, what: string): string {
+    return (
+      named ??
+      defaultSetName(paths, this.runtime.cwd) ??
+      this.fail('usage', `${what} needs the name of the set when the files come from standard input`, {
+        hint: 'Add --set NAME',
+      })
+    )
   }
 
   /** The access to files and programs that every plan can use. */
@@ -54,10 +69,6 @@ export abstract class ResourceCommand extends UndoableCommand {
       staged: stagedRecords(environment, (await this.settings()).endpoints),
       guard: (changes, run) => (this.isAgreed ? run() : new ResultAsync(this.guard(changes, run))),
       readSecret: (reference, desired) => readSecret(reference, desired, environment, signal),
-      guestRequest: (desired, password) =>
-        ResultAsync.fromSafePromise(Promise.all([import('./create-guest.js'), this.settings()])).andThen(
-          ([{guestRequestOf}, context]) => guestRequestOf(desired, password, context, environment),
-        ),
       keepSecret: (name, secret) =>
         saveSecret(name, secret, environment).map((file) =>
           this.progress.note(`the secret of ${name} is saved in ${file}`),
@@ -83,8 +94,8 @@ export abstract class ResourceCommand extends UndoableCommand {
   }
 
   /** Shows a plan, asks, and applies it. The exit code is 9 if the cluster still differs afterwards. */
-  protected async applyPlan(
-    plan: Plan<Diff, Applied>,
+  protected async applyPlan<Done extends Applied>(
+    plan: Plan<Diff, Done>,
     flags: ChangeFlags & {readonly restart?: boolean},
     verb: string,
   ) {
@@ -105,7 +116,7 @@ export abstract class ResourceCommand extends UndoableCommand {
       question: `${verb} these changes?${plan.destructive ? ' They delete data.' : ''}`,
       progress: 'apply the changes',
       done: appliedText,
-    })) as Applied
+    })) as Done
     const summary = appliedText(applied)
     if (!applied.ok) {
       this.endWith(EXIT_CODES.partial)

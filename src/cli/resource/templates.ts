@@ -4,6 +4,8 @@ import type {MissingSource, TemplateBuilder} from '../../services/resource/kind.
 import type {BaseCommand} from '../base-command.js'
 import type {ChangeFlags} from '../change.js'
 import {CommandError} from '../command-error.js'
+import {localBuilder} from '../template/builder.js'
+import {knownImages} from '../template/known-images.js'
 
 /** Lets `diff` and `apply` use the steps with which `vm create` builds a missing template. */
 export function templateBuilder(command: BaseCommand, flags: ChangeFlags): TemplateBuilder {
@@ -15,6 +17,9 @@ export function templateBuilder(command: BaseCommand, flags: ChangeFlags): Templ
     environment: command.environment,
   })
   return {
+    agentTimeoutMs: flags.timeout,
+    builder: localBuilder,
+    catalog: () => knownImages(command.environment),
     check: (missing) => attempt(({checkMissingTemplate}) => checkMissingTemplate(command, failedCreation(missing))),
     build: (missing) =>
       attempt(async ({buildMissingTemplate}) => {

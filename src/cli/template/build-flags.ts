@@ -179,7 +179,7 @@ export function readTemplateBuild(
       name: flags.name ?? image.name,
       boot: boot && {...boot, userData},
       builder: localBuilder(),
-      nics: yield* readNics(flags),
+      hardware: yield* readNics(flags),
       keepImage: flags['keep-image'],
       layers: templateLayers(requested, defaults, nodes),
       ...defined({checksum, vmid, nodes: flags.nodes, imageStorage: flags['image-storage']}),

@@ -1,4 +1,4 @@
-import {alwaysWaitFlags, confirmFlags, dryRunFlag} from '../../cli/flags.js'
+import {alwaysWaitFlags, confirmFlags, dryRunFlag, parallelFlags} from '../../cli/flags.js'
 import {filesFlag, planFlags, restartFlag} from '../../cli/resource/flags.js'
 import {ResourceCommand} from '../../cli/resource/resource-command.js'
 import {ApplyService} from '../../services/resource/apply.js'
@@ -7,7 +7,7 @@ import {awaitGuestTasks} from '../../services/resource/guest/running-tasks.js'
 export default class Apply extends ResourceCommand {
   static override summary = 'Change the cluster to match resource files.'
   static override description = [
-    'The command shows its plan, asks for confirmation, makes the changes in dependency order, and compares again. A key that a file does not name is left alone, and null removes it. Existing guests are changed in place and never replaced. Disks can grow and move, but are never shrunk or deleted.',
+    'The command shows its plan, asks for confirmation, makes the changes in dependency order, and compares again. New guests are created in parallel. A key that a file does not name is left alone, and null removes it. Existing guests are changed in place and never replaced. Disks can grow and move, but are never shrunk or deleted.',
     'If a file is invalid or a change is refused, nothing is changed. If the command is interrupted, run it again. The exit code is 9 if a resource cannot be read or still differs at the end.',
   ].join('\n\n')
   static override examples = [
@@ -25,6 +25,7 @@ export default class Apply extends ResourceCommand {
     ...dryRunFlag,
     ...confirmFlags,
     ...alwaysWaitFlags,
+    parallel: parallelFlags.parallel,
   }
 
   async run() {

@@ -219,3 +219,6 @@ export function newJobId(random: () => number): string {
 export function isJobId(text: string): boolean {
   return /^[a-z][\w-]+$/i.test(text) && text.length <= 50
 }
+
+/** The same defaults as in the web UI. */
+export const NEW_JOB_DEFAULTS = {mode: 'snapshot', compress: 'zstd', notesTemplate: '{{guestname}}'} as const

@@ -1,4 +1,5 @@
 import type {Dictionary} from '../dictionary.js'
+import type {UserData} from '../guest-config/user-data.js'
 import type {Patch, Settings} from './settings.js'
 
 /** A value in a resource file. Numbers that were read from a file arrive as text, so that `0900` keeps its zero. */
@@ -68,6 +69,10 @@ export interface Desired extends ResourceId {
    */
   patch(present: Settings): Patch
   readonly secrets: readonly SecretReference[]
+  /** True for a file that the user has written. An export, an undo or a recovery describes a resource exactly. */
+  readonly takesDefaults?: boolean
+  /** The content of the file that a guest names as `userData`. */
+  readonly userData?: UserData
   /** Position of a key of the document. Absent if the state does not come from a file. */
   locate?(path: readonly string[]): Position
 }

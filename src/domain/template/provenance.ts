@@ -72,6 +72,15 @@ export function withProvenance(notes: string | undefined, provenance: Provenance
   return text.trim() === '' ? line : `${text.trimEnd()}\n\n${line}`
 }
 
+/** Gives notes the build date and image of the current ones, if both describe the same template. A rebuild changes those. */
+export function withCurrentBuild(notes: string, current: string): string {
+  const [described, built] = [readProvenance(notes), readProvenance(current)]
+  if (described === undefined || built?.vmid !== described.vmid || built.image !== described.image) return notes
+
+  const {builtAt, checksum, url} = built
+  return builtAt === described.builtAt ? notes : withProvenance(notes, {...described, builtAt, checksum, url})
+}
+
 function lineIn(notes: string): string | undefined {
   return notes.split(/\r?\n/).find((line) => line.startsWith(MARK))
 }

@@ -219,7 +219,7 @@ const toWhom = ({kind}: Grantee): string =>
 
 function unknownPrivilegesHint(command: string): string {
   if (/^proxmox (diff|export|plan)$/.test(command)) return 'Grant the role PVEAuditor on /'
-  if (/^proxmox (apply|undo)$/.test(command)) {
+  if (/^proxmox (apply|destroy|undo)$/.test(command)) {
     return 'The required privileges depend on the changes. The role Administrator on / covers all kinds of resources'
   }
 

@@ -221,7 +221,7 @@ export function withGuestName(
 }
 
 /** Refuses names, addresses and VMIDs that several guests of the same command would have. */
-function checkTogether(batches: readonly NamedBatch<GuestCreateRequest>[]): Result<void, Failure> {
+export function checkTogether(batches: readonly NamedBatch<GuestCreateRequest>[]): Result<void, Failure> {
   const alone = batches.filter(({request}) => request.allowDuplicate !== true)
   const vmids = batches.flatMap(({names: all, request: {vmid}}) =>
     vmid === undefined ? [] : all.map((_, index) => String(vmid + index)),

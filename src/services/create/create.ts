@@ -71,19 +71,22 @@ interface MadeGuest extends PendingGuest {
  * If one guest cannot be created, all are refused: with `usage`, `not-found`, `already-exists` or `no-capacity`.
  * @param kind what differs between VMs, containers and imports
  * @param siblings existing guests of the same command, with the nodes that they will be on when it ends
+ * @param planned guests of the same command that were planned earlier, and do not exist yet
  */
 export function planGuests<R extends GuestCreateRequest>(
   pve: Pve,
   kind: GuestKind<R>,
   requested: readonly GuestBatch<R>[],
   siblings: readonly GuestOnNode[] = [],
+  planned: readonly NumberedGuest[] = [],
 ): ResultAsync<GuestCreatePlan[], Failure> {
   return safeTry(async function* () {
     const {batches, resources} = yield* checkRequests(pve, kind, requested)
 
+    const others = planned.map((guest) => ({...guest, vmid: guest.firstVmid}))
     const placed: PlacedGuest[] = []
     for (const batch of batches) {
-      const guests = yield* placeBatch(pve, kind, batch, {resources, siblings, earlier: placed})
+      const guests = yield* placeBatch(pve, kind, batch, {resources, siblings, earlier: [...others, ...placed]})
         .mapErr((failed) => withClassHint(failed, batch.request.boundBy))
         .mapErr((failed) => withGuestName(failed, batch, batches))
       placed.push(...guests)

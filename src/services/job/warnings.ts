@@ -10,12 +10,14 @@ import {nodeNotFound} from '../../domain/node/node.js'
  * change sets it, because the job would never make a backup. If the job already has it, it is a warning: a storage may
  * be disabled while its server sleeps.
  * @param before the job before the change; undefined for a new job
+ * @param mayGetGuests true if the same command creates or changes guests
  */
 export function jobWarnings(
   job: JobOptions,
   before: Pick<JobOptions, 'node' | 'storage'> | undefined,
   resources: ClusterResources,
   hiddenPools: ReadonlyMap<string, Failure>,
+  mayGetGuests = false,
 ): Result<string[], Failure> {
   const {guests, nodes, storages} = resources
   const warnings: string[] = []
@@ -30,7 +32,7 @@ export function jobWarnings(
   const selection = {all, exclude, ...(vmids !== undefined && {vmids}), ...(pool !== undefined && {pool})}
   const saved = guestsOfJob({...selection, ...(node !== undefined && {node})}, guests)
   const hidden = pool === undefined ? undefined : hiddenPools.get(pool)
-  if (saved.length === 0) warnings.push(hidden?.message ?? 'this job includes no existing guest')
+  if (saved.length === 0 && !mayGetGuests) warnings.push(hidden?.message ?? 'this job includes no existing guest')
 
   const elsewhere =
     node === undefined || vmids === undefined

@@ -28,7 +28,9 @@ export function compareResource(desired: Desired, context: PlanContext): ResultA
     const present = yield* kind.read(context.reader, desired.id, desired.isAbsent ? undefined : desired)
     const unfinished = yield* await (kind.unfinished?.(desired, present, context) ?? ok(undefined))
     const before = stateOf(present)
-    const patch = desired.isAbsent ? {} : desired.patch(dictionary(present?.settings ?? {}))
+    const named = desired.isAbsent ? {} : desired.patch(dictionary(present?.settings ?? {}))
+    const defaults = present === undefined && desired.takesDefaults ? kind.creationDefaults?.(named) : {}
+    const patch = {...defaults, ...named}
     const canonical = yield* kind.comparer(context.reader)
     const differs = (key: string) =>
       present === undefined

@@ -1,10 +1,14 @@
-import {err, ok, okAsync, ResultAsync, safeTry, type Result} from 'neverthrow'
-import {fail, failAsync, type Failure} from '../../domain/failure.js'
+import {err, errAsync, ok, okAsync, Result, ResultAsync, safeTry} from 'neverthrow'
+import {compact} from '../../domain/compact.js'
+import {fail, failure, prefixed, type Failure} from '../../domain/failure.js'
 import {byName} from '../../domain/resource/format.js'
 import {stateOf, type Change, type SecretReference} from '../../domain/resource/resource.js'
+import {sentences} from '../../domain/text/advice.js'
+import {fanOut} from '../operation/fan-out.js'
 import type {ApplyOptions} from '../operation/plan.js'
 import {compareResource} from './compare.js'
 import type {PlanContext, ResourceStage, WriteContext} from './kind.js'
+import {inParallel} from './read.js'
 import {fileKeyOf, resourceTitle} from './report.js'
 import {isNested, resourceKindOf, STAGES} from './stages.js'
 
@@ -89,30 +93,78 @@ export class Execution {
   private async runBatch({changes, stage}: Batch): Promise<Result<void, Failure>> {
     if (stage.run !== undefined) return stage.run(changes, this.context(), (change) => this.write(change), recheck)
 
-    for (const change of changes) {
-      const result = await this.write(change)
+    const {parallel} = stage
+    for (let next = 0; next < changes.length;) {
+      const change = changes[next]!
+      const rest = changes.slice(next)
+      const end = rest.findIndex((other) => parallel?.isIndependent(other) !== true)
+      const together = end === -1 ? rest : rest.slice(0, end)
+      const result = await (parallel !== undefined && together.length > 0
+        ? this.writeTogether(together, parallel)
+        : this.write(change).andTee(() => this.done.push(change)))
       if (result.isErr()) return result
 
-      this.done.push(change)
+      next += Math.max(together.length, 1)
     }
 
     return ok(undefined)
   }
 
-  private write(planned: Change): ResultAsync<void, Failure> {
-    const step = `${planned.action} ${resourceTitle(planned.present ?? planned)}`
-    if (this.wait.signal?.aborted === true) return failAsync('interrupted', `interrupted before the step "${step}"`)
+  /**
+   * Like `write`, for independent creations. After a failure, those that have begun still finish. Nothing is looked up
+   * by name while they run, because a guest has no name until its creation task ends.
+   */
+  private writeTogether(
+    planned: readonly Change[],
+    {plan}: NonNullable<ResourceStage['parallel']>,
+  ): ResultAsync<void, Failure> {
+    const {done, wait} = this
+    const freshContext = () => this.context()
+    return safeTry(async function* () {
+      const context = freshContext()
+      const rechecked = yield* Result.combine(
+        await inParallel(planned, (change) => recheck(change, context).mapErr((cause) => about(change, cause))),
+      )
+      done.push(...planned.filter((_, index) => rechecked[index] === undefined))
+      const open = planned.filter((change) => !done.includes(change))
+      const writes = yield* plan(compact(rechecked), context)
 
-    this.wait.onStep?.({text: step})
-    return writeChange(planned, () => this.context()).mapErr((cause) =>
-      prefixed(resourceTitle(planned.present ?? planned), cause),
-    )
+      const write = (change: Change) => {
+        wait.onStep?.({text: stepOf(change)})
+        return writes[open.indexOf(change)]!()
+          .andTee(() => done.push(change))
+          .mapErr((cause) => about(change, cause))
+      }
+
+      const limits = {parallel: context.parallel ?? 1, failFast: true, signal: wait.signal}
+      const results = await fanOut(open, stepOf, write, limits)
+      const [first, ...others] = results.filter((result) => !result.ok).map(({error}) => error)
+      for (const {hint, message} of others) wait.onWarning?.(sentences(message, hint))
+      if (first !== undefined) return err(first)
+
+      const skipped = open.find((change) => !done.includes(change))
+      if (skipped !== undefined) return err(interruptedBefore(skipped))
+
+      const later = freshContext()
+      for (const change of open) yield* writeRest(change, later).mapErr((cause) => about(change, cause))
+      return ok(undefined)
+    })
+  }
+
+  private write(planned: Change): ResultAsync<void, Failure> {
+    if (this.wait.signal?.aborted === true) return errAsync(interruptedBefore(planned))
+
+    this.wait.onStep?.({text: stepOf(planned)})
+    return writeChange(planned, () => this.context()).mapErr((cause) => about(planned, cause))
   }
 }
 
-/** Adds the subject to the message of a failure. */
-export function prefixed(subject: string, cause: Failure): Failure {
-  return {...cause, message: `${subject}: ${cause.message}`}
+const stepOf = (change: Change): string => `${change.action} ${resourceTitle(change.present ?? change)}`
+
+const about = (change: Change, cause: Failure): Failure => prefixed(resourceTitle(change.present ?? change), cause)
+
+function interruptedBefore(change: Change): Failure {
+  return failure('interrupted', `interrupted before the step "${stepOf(change)}"`)
 }
 
 /**
@@ -127,12 +179,16 @@ function writeChange(planned: Change, freshContext: () => WriteContext): ResultA
     if (change === undefined) return ok(undefined)
 
     yield* kind.write(change, context)
-    if (change.action !== 'create') return ok(undefined)
-
-    const later = {...freshContext(), sendSecrets: false}
-    const rest = (yield* compareResource(change.desired, later)).change
-    return rest === undefined || rest.action === 'create' ? ok(undefined) : kind.write(rest, later)
+    return change.action === 'create' ? writeRest(change, freshContext()) : ok(undefined)
   })
+}
+
+/** Updates the settings of a new resource that still differ. */
+function writeRest({desired}: Change, context: WriteContext): ResultAsync<void, Failure> {
+  const later = {...context, sendSecrets: false}
+  return compareResource(desired, later).andThen(({change}) =>
+    change === undefined || change.action === 'create' ? ok(undefined) : resourceKindOf(change).write(change, later),
+  )
 }
 
 /** Reads a resource again, and returns the part of its change that is still needed. */

@@ -7,8 +7,12 @@ import {resourceKindOf} from './stages.js'
 const MAX_NAME_LENGTH = 100
 
 /** The first line of an exported file. A later export only overwrites or removes a file that still has it. */
-export function headerOf({id, kind}: ResourceId): string {
+function headerOf({id, kind}: ResourceId): string {
   return `# Exported by homelab: ${kind} ${encodeURI(id)}\n`
+}
+
+export function hasHeaderOf(resource: ResourceId, text: string): boolean {
+  return text.replace('\r\n', '\n').startsWith(headerOf(resource))
 }
 
 /** @param kept keys of an earlier version of the file that the server cannot report */

@@ -3,7 +3,8 @@ import type {Failure} from '../../domain/failure.js'
 import type {Format} from '../../domain/resource/format.js'
 import type {StagedRecords} from '../../domain/resource/network/staged-record.js'
 import type {Change, Desired, Resource, ResourceId, SecretReference} from '../../domain/resource/resource.js'
-import type {Settings, Value} from '../../domain/resource/settings.js'
+import type {Patch, Settings, Value} from '../../domain/resource/settings.js'
+import type {CloudImage} from '../../domain/template/image-catalog.js'
 import type {Prose} from '../../domain/text/advice.js'
 import type {Secret} from '../../domain/text/secret.js'
 import type {EntryRequest} from '../../repositories/entry.js'
@@ -11,6 +12,7 @@ import type {Pve} from '../../repositories/pve.js'
 import type {ClusterReader} from '../../repositories/resource/reader.js'
 import type {ContainerCreateRequest, VmCreateRequest} from '../create/request.js'
 import type {ApplyOptions} from '../operation/plan.js'
+import type {Builder} from '../template/unfinished-builds.js'
 
 /** Everything about one kind of resource: its file format, and how to read and change it. */
 export interface ResourceKind extends Format {
@@ -54,6 +56,8 @@ export interface ResourceKind extends Format {
   references?(id: string, settings: Settings): Reference[]
   /** True if a secret of an existing resource is never replaced, not even with `sendSecrets`. */
   keepsSecret?(key: string, present: Resource): boolean
+  /** The settings of the create command that a new resource gets, unless its file names them. */
+  creationDefaults?(patch: Patch): Settings
   /** Lower ranks are created first and deleted last. Resources of equal rank are sorted by ID. */
   rank?(change: Change): number
   /** Puts the pending settings into effect, and waits until the resource is running again. */
@@ -119,6 +123,8 @@ export interface ApplySettings {
   readonly emptyDisks?: boolean
   /** Refuse to change the root-only options of guests, even as root@pam. */
   readonly refuseRootOptions?: boolean
+  /** The number of guests to create at the same time. Default: 1. */
+  readonly parallel?: number
   /** Restart the guests that have pending changes. */
   readonly restart?: boolean
   /** Also send the secrets of resources that already exist. */
@@ -148,8 +154,12 @@ export interface MissingSource {
   readonly notFound: Failure
 }
 
-/** Both methods fail with `notFound` if the catalog has no such image, and otherwise like `template build`. */
+/** `check` and `build` fail with `notFound` if the catalog has no such image, and otherwise like `template build`. */
 export interface TemplateBuilder {
+  /** See `FirstBoot`. */
+  readonly agentTimeoutMs: number | undefined
+  builder(): Builder
+  catalog(): ResultAsync<CloudImage[], Failure>
   /** Checks that the template can be built, without changing anything. */
   check(missing: MissingSource): ResultAsync<unknown, Failure>
   build(missing: MissingSource): ResultAsync<unknown, Failure>
@@ -172,6 +182,8 @@ export interface WriteContext extends PlanContext {
   secretsOf(change: Change): Readonly<Record<string, string>>
 }
 
+export type PlannedWrite = () => ResultAsync<void, Failure>
+
 /** Kinds that are changed together. */
 export interface ResourceStage {
   readonly kinds: readonly ResourceKind[]
@@ -186,6 +198,12 @@ export interface ResourceStage {
     write: (change: Change) => ResultAsync<void, Failure>,
     recheck: (change: Change, context: PlanContext) => ResultAsync<Change | undefined, Failure>,
   ): ResultAsync<void, Failure>
+  /** Creations that can run at the same time. */
+  readonly parallel?: {
+    isIndependent(change: Change): boolean
+    /** Plans them together, so that they do not count on the same VMID or space. Returns one write for each change. */
+    plan(changes: readonly Change[], context: WriteContext): ResultAsync<PlannedWrite[], Failure>
+  }
   /** True if the stage runs after all others, and after their deletions. */
   readonly isLast?: boolean
 }

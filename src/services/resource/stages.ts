@@ -1,6 +1,7 @@
 import type {ResourceId} from '../../domain/resource/resource.js'
 import {FIREWALL_STAGE} from './firewall/kind.js'
 import {CONTAINER_KIND, VM_KIND} from './guest/kind.js'
+import {PARALLEL_CREATION} from './guest/lifecycle.js'
 import type {ResourceKind, ResourceStage} from './kind.js'
 import {GROUP_KIND, REALM_KIND, REALM_SYNC_KIND, ROLE_KIND, TOKEN_KIND, USER_KIND} from './kinds/access.js'
 import {ACL_KIND} from './kinds/acl.js'
@@ -32,7 +33,7 @@ export const STAGES: readonly ResourceStage[] = [
   {kinds: [STORAGE_KIND, ...MAPPING_KINDS, POOL_KIND]},
 
   // Guests
-  {kinds: [VM_KIND, CONTAINER_KIND]},
+  {kinds: [VM_KIND, CONTAINER_KIND], parallel: PARALLEL_CREATION},
 
   // ACLs, HA, jobs, notifications and metrics
   {kinds: [ACL_KIND, ...HA_KINDS]},

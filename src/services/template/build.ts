@@ -39,7 +39,10 @@ import {unfinishedBuilds, type UnfinishedBuild} from './unfinished-builds.js'
 /** Cloud images have 2 to 3.5 GiB, which the first package upgrade can fill. */
 export const TEMPLATE_DISK_BYTES = 10 * GIB
 
-export interface TemplateBuildRequest extends Pick<TemplateRequest, 'boot' | 'builder' | 'login' | 'node' | 'vmid'> {
+export interface TemplateBuildRequest extends Pick<
+  TemplateRequest,
+  'boot' | 'builder' | 'handover' | 'login' | 'node' | 'vmid'
+> {
   /** Skip the nodes that already have a template with this name, and with `vmid` if that is set. */
   readonly keepExisting?: boolean
   readonly image: CloudImage
@@ -50,8 +53,8 @@ export interface TemplateBuildRequest extends Pick<TemplateRequest, 'boot' | 'bu
   readonly nodes?: 'all' | readonly string[]
   readonly imageStorage?: string
   readonly layers: CreationLayers
-  /** The NICs that the template keeps. */
-  readonly nics?: Pick<VmHardware, 'firstNic' | 'nets'>
+  /** The devices that the template keeps. */
+  readonly hardware?: Partial<VmHardware>
   /** Leave the downloaded file on its storage. */
   readonly keepImage: boolean
 }
@@ -190,7 +193,7 @@ export class TemplateBuildService extends Service {
   }
 
   private async placeAll(
-    {boot, builder, image, imageStorage, layers, login, name, nics, node, vmid}: TemplateBuildRequest,
+    {boot, builder, handover, hardware, image, imageStorage, layers, login, name, node, vmid}: TemplateBuildRequest,
     checksum: Checksum,
     spots: readonly BuildTarget[] | undefined,
     resources: ClusterResources,
@@ -202,8 +205,9 @@ export class TemplateBuildService extends Service {
       layers,
       boot,
       builder,
+      handover,
       minDiskBytes: TEMPLATE_DISK_BYTES,
-      hardware: {...nics, options: {agent: boot === undefined ? '0' : '1'}},
+      hardware: {...hardware, options: {agent: boot === undefined ? '0' : '1'}},
       notes: notesOf({...image, ...defined({user: login?.['ciuser']?.toString()})}),
       ...defined({imageStorage, login, node, vmid}),
     }

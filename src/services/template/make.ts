@@ -26,6 +26,7 @@ import type {NumberedGuest} from '../create/kind.js'
 import {NameClaim} from '../create/name-claim.js'
 import type {PlacementReport} from '../create/placement.js'
 import {previewGuest} from '../create/report.js'
+import type {Handover} from '../create/request.js'
 import {VMS} from '../create/vm.js'
 import {fileFrom, VolumeFileService} from '../file/files.js'
 import type {ApplyOptions} from '../operation/plan.js'
@@ -62,6 +63,8 @@ export interface TemplateRequest {
   /** Undefined if the image must not be booted. */
   readonly boot?: TemplateBoot | undefined
   readonly builder: Builder
+  /** The set of files that the template belongs to. */
+  readonly handover?: Handover | undefined
   /** Returns false for a guest that may have the same name. Default: none may. */
   readonly conflicts?: (other: Guest) => boolean
 }
@@ -137,6 +140,7 @@ export class TemplateMaker extends Service {
               cloudInit: {...defined({user}), ip: ['dhcp']},
               start: firstBoot !== undefined,
               firstBoot,
+              handover: order.handover,
               waitFor: [],
               removeOnFailure: true,
               becomesTemplate: true,

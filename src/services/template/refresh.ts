@@ -317,7 +317,7 @@ function creationLike({pool}: Guest, config: Config): CreationDefaults {
 }
 
 /** Hardware that must be set when the VM is created; everything else is set afterwards. */
-function hardwareLike(config: Config): Partial<VmHardware> {
+export function hardwareLike(config: Config): Partial<VmHardware> {
   const efi = config['efidisk0'] === undefined ? undefined : parsePropertyString(String(config['efidisk0']))
   return {
     firmware: config['bios'] === 'ovmf' ? 'uefi' : 'bios',

@@ -17,7 +17,7 @@ const scenesOf = (release: Release): readonly Scene[] =>
   fs
     .readdirSync(TRANSCRIPTS)
     .filter((name) => name.endsWith('.txt'))
-    // The privileges of `apply` and `undo` depend on their input, so one recording would mislead.
+    // The privileges of `apply`, `destroy` and `undo` depend on their input, so one recording would mislead.
     .filter((name) => name !== 'second-run.txt')
     .filter((name) => name !== 'single-node.txt' && (name !== 'release-9.txt' || release === '9.2'))
     .flatMap((name) => readScenes(fs.readFileSync(TRANSCRIPTS + name, 'utf8')))

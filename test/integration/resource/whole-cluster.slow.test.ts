@@ -21,7 +21,9 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
       let folder: ResourceFolder
       before(async () => {
         source = await startCluster({fixture, pveVersion})
-        target = await startCluster({fixture: withoutGuests(fixture), pveVersion})
+        // `apply` creates no empty templates, so these count as restored.
+        const guests = (fixture.guests ?? []).filter(({config}) => Number(config['template']) === 1)
+        target = await startCluster({fixture: {...withoutGuests(fixture), guests}, pveVersion})
         if (fixture === demo) await buildWholeCluster(source)
 
         folder = new ResourceFolder(source)

@@ -12,6 +12,8 @@ const atCreation = (description: string, {schema} = TEXT): Field => ({
   description: `${description} Only applies at creation.`,
 })
 
+const USER_DATA_PATH = 'The path is relative to this file, and must stay inside the applied folder.'
+
 const STATE: Field = {
   schema: textWhere((text) => text === 'running' || text === 'stopped', 'write running or stopped'),
   description: 'Start the guest (running) or shut it down (stopped). Without this key, the power state is left alone.',
@@ -29,12 +31,14 @@ export function creationFields(type: GuestType): Dictionary<Field> {
     empty: atCreation('Create the VM with an empty disk and no operating system.', FLAG),
     secureBoot: atCreation('Enroll the Secure Boot keys. They are enrolled by default only for Windows.', FLAG),
     tpm: atCreation('Add a TPM 2.0 device.', FLAG),
+    userData: atCreation(`Cloud-config file or script to start the VM with. ${USER_DATA_PATH}`),
   }
   const forContainers = {
     oci: atCreation('OCI image to create the container from, e.g. docker.io/library/nginx:1.27.'),
     download: atCreation('Download the template if it is not on any storage yet, which is the default.', FLAG),
     templateStorage: atCreation('Storage to download the template or OCI image to.'),
     sshKeys: atCreation('Public SSH keys to authorize for root: the keys themselves, not file names.', TEXTS),
+    userData: atCreation(`Script to start the container with, which runs once as root (needs SSH). ${USER_DATA_PATH}`),
   }
   return {
     template: atCreation('Template to create the guest from. A missing one from the catalog is built or downloaded.'),
@@ -74,7 +78,7 @@ export function expandCount(document: Document): Document[] {
 
 /** Finds the contradictions among the keys of `creationFields`. */
 export function creationMistakes(document: Document): Mistake[] {
-  const {count, isTemplate, mac, name, nets, start, state} = document
+  const {count, isTemplate, mac, name, nets, start, state, userData} = document
   const mistakes: Mistake[] = []
   const add = (key: string, message: string, remedy: string) => mistakes.push({path: [key], message, remedy})
   if (count !== undefined && (typeof name !== 'string' || expandCount(document).length === 0)) {
@@ -93,6 +97,18 @@ export function creationMistakes(document: Document): Mistake[] {
 
   if (isOn(isTemplate) && (isOn(start) || state === 'running')) {
     add(isOn(start) ? 'start' : 'state', 'conflicts with isTemplate', 'remove it, because a template cannot run')
+  }
+
+  if (typeof userData === 'string' && /\n|^#/.test(userData)) {
+    add('userData', 'takes a file, not its content', 'save it next to this file, and write its name')
+  }
+
+  if (userData !== undefined && isOn(isTemplate)) {
+    add('userData', 'conflicts with isTemplate', 'use "template build --user-data", which also resets the machine ID')
+  }
+
+  if (userData !== undefined && start !== undefined && !isOn(start)) {
+    add('start', 'conflicts with userData, which starts the guest', 'use "state: stopped" to shut it down afterwards')
   }
 
   if (isOn(start) && state === 'stopped') add('start', 'conflicts with state: stopped', 'remove one of them')

@@ -2,6 +2,7 @@ import * as z from 'zod/mini'
 import type {Dictionary} from '../../dictionary.js'
 import {variableNames} from '../../guest-config/variables.js'
 import type {GuestType} from '../../guest.js'
+import {withCurrentBuild} from '../../template/provenance.js'
 import {formatPropertyString, parsePropertyString} from '../../text/property-string.js'
 import {
   FLAG,
@@ -118,6 +119,13 @@ const VARIABLES: Field = {
   toApi: (_names, {env}) => (env === undefined ? {} : {env}),
 }
 
+const DESCRIPTION: Field = {
+  ...settingField('description', TEXT, 'Description, shown as notes in the Proxmox VE web UI.'),
+  toApi: (value, {description}) => ({
+    description: value === null ? null : withCurrentBuild(String(TEXT.toApi(value)), textOf(description)),
+  }),
+}
+
 function commonFields(type: GuestType): Dictionary<Field> {
   return {
     name: settingField(
@@ -133,7 +141,7 @@ function commonFields(type: GuestType): Dictionary<Field> {
     isTemplate: settingField('template', FLAG, 'The guest is a template. Converting a guest cannot be undone.'),
     pool: settingField('pool', TEXT, 'Resource pool of the guest.'),
     tags: settingField('tags', listType(';'), 'All tags of the guest.'),
-    description: settingField('description', TEXT, 'Description, shown as notes in the Proxmox VE web UI.'),
+    description: DESCRIPTION,
     onBoot: settingField('onboot', FLAG, 'Start the guest when its node boots.'),
     startup: settingField('startup', TEXT, 'Startup order and delays in seconds, e.g. order=2,up=30,down=60.'),
     protection: settingField('protection', FLAG, 'Protect the guest and its disks from deletion.'),

@@ -5,7 +5,7 @@ import {gatewayWarnings} from '../../../domain/guest-config/gateway.js'
 import {needsRoot} from '../../../domain/guest-config/root-options.js'
 import {vmidIn, type Guest} from '../../../domain/guest.js'
 import {hasSource} from '../../../domain/resource/guest/creation-fields.js'
-import {isSlot} from '../../../domain/resource/guest/disks.js'
+import {isSlot, parseDisk} from '../../../domain/resource/guest/disks.js'
 import type {Change} from '../../../domain/resource/resource.js'
 import {applyPatch, settingsFrom, type Settings} from '../../../domain/resource/settings.js'
 import {homelab, prose, type Advice, type Prose} from '../../../domain/text/advice.js'
@@ -17,10 +17,11 @@ import {privilegedRefusal} from '../../guest-config/as-root.js'
 import type {Assessment, PlanContext, Refusal} from '../kind.js'
 import {ANY_VMID, assessAgainst, configRequest} from './assess.js'
 import {missingFiles, nodeForBlank} from './blank.js'
-import {previewFromSource, typeOf} from './create.js'
+import {buildWaitsForOthers, previewFromSource, typeOf} from './create.js'
 import {newestBackup} from './delete.js'
 import {requireGuest} from './lookup.js'
 import {readState} from './read.js'
+import {imageToRebuild, isTemplateWithoutSource, planRebuild} from './rebuild-template.js'
 
 /**
  * Checks the creation of a guest, and all settings that it gets afterwards.
@@ -31,12 +32,13 @@ export function assessCreation(change: Change, context: PlanContext): ResultAsyn
   const {emptyDisks = false, undoOf} = context
   const {document} = change.desired
   return safeTry(async function* () {
+    if (undoOf === undefined && isTemplateWithoutSource(change)) return assessRebuild(change, context)
     if (undoOf !== undefined || (!hasSource(document) && !emptyDisks)) return err(await withoutData(change, context))
     if (context.refuseRootOptions && !isTrueWord(change.settings['unprivileged'] ?? '1')) {
       return err(privilegedRefusal())
     }
 
-    const warnings = variableWarnings(change)
+    const warnings = [...variableWarnings(change), ...mountWarnings(change)]
     if (change.settings['lxc'] !== undefined) warnings.push(rawLinesWarning(change, document['node']))
     if (!hasSource(document)) {
       const node = yield* nodeForBlank(change, context)
@@ -56,14 +58,14 @@ export function assessCreation(change: Change, context: PlanContext): ResultAsyn
 
     const preview = yield* previewFromSource(change, context)
     warnings.push(...compact([await backupWarning(change, context)]))
-    if (preview === undefined || 'builds' in preview) {
+    if (!('source' in preview)) {
       const inherited = typeOf(change) === 'lxc' ? {unprivileged: change.settings['unprivileged'] ?? '1'} : {}
       const {objections, refusals} = yield* checkSettings(change, undefined, inherited, context)
       return ok({
         refusals,
-        warnings: [...warnings, ...objections],
+        warnings: [...preview.warnings, ...warnings, ...objections],
         notes: [
-          preview === undefined
+          preview.builds === undefined
             ? 'its source and node are checked later, because it depends on other changes in this plan'
             : `the template ${preview.builds} is built first, from its cloud image`,
         ],
@@ -86,6 +88,40 @@ export function assessCreation(change: Change, context: PlanContext): ResultAsyn
       notes: [`on ${preview.node}: ${creationSteps}`, ...(preview.notes ?? [])],
     })
   })
+}
+
+/** Checks that a template without a source can be built from the image in its notes, and otherwise names its restore. */
+function assessRebuild(change: Change, context: PlanContext): ResultAsync<Assessment, Failure> {
+  return safeTry(async function* () {
+    const image = imageToRebuild(change, yield* context.templates?.catalog() ?? ok([]))
+    if (image.isErr()) {
+      const restore =
+        (await restoreCommand(change, context)) ??
+        homelab`proxmox backup restore BACKUP --vmid ${vmidIn(change.id) ?? 'VMID'}`
+      return fail('refused', `the template does not exist, and cannot be built again: ${image.error.message}`, {
+        hint: prose`Restore it from a backup: ${restore}. Or remove its file`,
+      })
+    }
+
+    const planned = await planRebuild(change, context)
+    if (planned.isErr() && !buildWaitsForOthers(planned.error, change.settings, context)) return err(planned.error)
+
+    const {objections, refusals} = yield* checkSettings(change, undefined, {}, context)
+    return ok({
+      refusals,
+      warnings: [...(planned.isOk() ? planned.value.warnings : []), ...objections],
+      notes: [`is built again from the current image ${image.value.name}, without any later changes to its disk`],
+    })
+  })
+}
+
+/** `lxc create` includes a new volume in backups. A map of mounts is exact, because an export omits the default. */
+function mountWarnings({kind, settings}: Change): string[] {
+  const mounts = kind === 'lxc' ? Object.keys(settings).filter((key) => /^mp\d+$/.test(key)) : []
+  return mounts
+    .map((key) => ({key, ...parseDisk(settings[key] ?? '')}))
+    .filter(({parts, source}) => source === 'request' && !parts.has('backup'))
+    .map(({key}) => `backups will not include ${key}. To include it, add "backup: true"`)
 }
 
 /** Warns that a new container does not get the variables that its file names. */

@@ -5,65 +5,88 @@ import type {Unfinished} from '../../../domain/guest-config/origin.js'
 import {vmidIn, type Guest, type GuestType} from '../../../domain/guest.js'
 import {isOn} from '../../../domain/resource/fields.js'
 import type {Change} from '../../../domain/resource/resource.js'
+import type {Prose} from '../../../domain/text/advice.js'
 import {Secret} from '../../../domain/text/secret.js'
 import type {Pve} from '../../../repositories/pve.js'
+import {checkTogether, type NamedBatch} from '../../create/checks.js'
 import {CONTAINERS} from '../../create/container.js'
 import {planGuests, type GuestCreatePlan} from '../../create/create.js'
 import {ExistingGuests, expectedBy, type Expected} from '../../create/existing.js'
 import {findTemplate} from '../../create/find-template.js'
 import {VmidPicker} from '../../create/free-vmid.js'
-import type {GuestKind} from '../../create/kind.js'
+import type {GuestKind, NumberedGuest} from '../../create/kind.js'
 import type {GuestPreview} from '../../create/report.js'
-import type {GuestCreateRequest, VmCreateRequest} from '../../create/request.js'
+import type {ContainerCreateRequest, GuestCreateRequest, VmCreateRequest} from '../../create/request.js'
 import {VMS} from '../../create/vm.js'
 import {Inventory} from '../../lookup/inventory.js'
 import type {MissingSource, PlanContext, WriteContext} from '../kind.js'
+import {loginWarnings} from './login.js'
 import {readState} from './read.js'
 import {withContainerDevices, withVmDevices} from './request.js'
 
 /** The request for a guest, bound to the service for its type. */
 interface PreparedRequest {
   readonly pve: Pve
-  readonly request: GuestCreateRequest
+  readonly request: ContainerCreateRequest | VmCreateRequest
   /** Set if the guest is a VM. */
   readonly vm?: VmCreateRequest
   readonly expected: Expected
-  plan(): ResultAsync<GuestCreatePlan, Failure>
+  /** Its static IP and MAC addresses. */
+  readonly addresses: readonly string[]
+  plan(earlier?: readonly NumberedGuest[]): ResultAsync<GuestCreatePlan, Failure>
+}
+
+/** A creation that can only be planned after other changes of the same run. */
+interface DeferredCreation {
+  /** The template that has to be built first. */
+  readonly builds?: string
+  readonly warnings: readonly Prose[]
 }
 
 /** Failures that may be resolved once the run has created another resource. */
 const MISSING = new Set<Failure['kind']>(['no-capacity', 'not-found', 'refused'])
 
 /**
- * Checks the creation of a guest from a template, an image or another source. Returns undefined if the checks need a
- * resource that the same run creates first, and the name of a template that has to be built.
+ * Checks the creation of a guest from a template, an image or another source.
  * Fails like the checks of `vm create` and `lxc create`, e.g. with `usage`, `not-found`, `already-exists` or
  * `no-capacity`.
  */
 export function previewFromSource(
   change: Change,
   context: PlanContext,
-): ResultAsync<GuestPreview | {readonly builds: string} | undefined, Failure> {
+): ResultAsync<DeferredCreation | GuestPreview, Failure> {
   // Secrets are not read for a plan, but a password gives a VM a cloud-init drive.
   const password = change.desired.secrets.length === 0 ? undefined : new Secret('not read yet')
-  return safeTry(async function* () {
-    const prepared = yield* prepareRequest(change, password, context)
+  return safeTry<DeferredCreation | GuestPreview, Failure>(async function* () {
+    const checkable = withoutNewPool(change, context)
+    const prepared = yield* prepareRequest(checkable, password, context)
     const planned = await prepared.plan()
     if (planned.isOk()) return ok(planned.value.preview)
 
+    const deferred = {warnings: await loginWarnings(prepared.request, change, context)}
+    // The login may get its privileges through the new pool.
+    if (checkable !== change && planned.error.kind === 'permission') return ok(deferred)
+
     const needs = [prepared.request, change.settings]
     const missing = yield* missingSource(prepared)
-    if (missing === undefined) return waitsForOthers(planned.error, needs, context) ? ok(undefined) : err(planned.error)
+    if (missing === undefined) return waitsForOthers(planned.error, needs, context) ? ok(deferred) : err(planned.error)
 
     // No storage or bridge of this run brings a VM template.
     const guests = context.changes.filter((other) => other !== change && other.kind === 'vm')
-    if (waitsForOthers(missing.notFound, needs, {...context, changes: guests})) return ok(undefined)
+    if (waitsForOthers(missing.notFound, needs, {...context, changes: guests})) return ok(deferred)
     if (context.templates === undefined) return err(missing.notFound)
 
     const checked = await context.templates.check(missing)
     if (checked.isErr() && !buildWaitsForOthers(checked.error, needs, context)) return err(checked.error)
-    return ok({builds: String(missing.notFound.details?.template)})
+    return ok({...deferred, builds: String(missing.notFound.details?.template)})
   })
+}
+
+/** Leaves out a pool that the same run creates, so that all other checks can be made. */
+function withoutNewPool(change: Change, {changes}: PlanContext): Change {
+  const {pool, ...document} = change.desired.document
+  const isNew = changes.some(({action, id, kind}) => action === 'create' && kind === 'pool' && id === pool)
+  return isNew ? {...change, desired: {...change.desired, document}} : change
 }
 
 /** Searches for the template by itself, because the plan may have failed earlier, on a storage that comes later. */
@@ -81,7 +104,7 @@ function missingSource({pve, vm}: PreparedRequest): ResultAsync<MissingSource | 
 }
 
 /** Like `waitsForOthers`, for the failure to plan the build of a template. */
-function buildWaitsForOthers(cause: Failure, needs: unknown, context: PlanContext): boolean {
+export function buildWaitsForOthers(cause: Failure, needs: unknown, context: PlanContext): boolean {
   if (cause.details?.template !== undefined) return false
   if (cause.details?.reason !== 'storage-content') return waitsForOthers(cause, needs, context)
   return context.changes.some(
@@ -91,29 +114,42 @@ function buildWaitsForOthers(cause: Failure, needs: unknown, context: PlanContex
 
 const isVm = (request: GuestCreateRequest): request is VmCreateRequest => 'hardware' in request
 
-/**
- * Creates a guest as `vm create` or `lxc create` does, but leaves it stopped and marked as unfinished. Returns its
- * VMID.
- * Fails like `previewFromSource`, or with the failure of a creation step, such as `task-failed`.
- */
-export function createFromSource(change: Change, context: WriteContext): ResultAsync<number, Failure> {
-  const prepare = () => prepareRequest(change, passwordOf(change, context), context)
-  return safeTry(async function* () {
-    const prepared = yield* prepare()
-    let planned = await prepared.plan()
-    const missing = planned.isErr() ? yield* missingSource(prepared) : undefined
-    if (missing !== undefined && context.templates !== undefined) {
-      yield* context.templates.build(missing)
-      planned = await (yield* prepare()).plan()
-    }
+/** Plans new guests one after the other, each as if the earlier ones existed, as `vm create --count` does. */
+export class CreationPlanner {
+  private readonly pve: Pve
+  private readonly guests: NumberedGuest[] = []
+  private readonly batches: NamedBatch<GuestCreateRequest>[] = []
 
-    const {vmid} = yield* (yield* planned).apply(context.wait)
-    return ok(vmid)
-  })
+  constructor(private readonly context: WriteContext) {
+    this.pve = creationServices(context)
+  }
+
+  /**
+   * Builds a missing template. The plan creates the guest as `vm create` or `lxc create` does, but leaves it stopped and
+   * marked as unfinished. Fails like `previewFromSource` and `template build`.
+   */
+  plan(change: Change): ResultAsync<GuestCreatePlan, Failure> {
+    const {batches, context, guests, pve} = this
+    return safeTry(async function* () {
+      const prepared = yield* prepareRequest(change, passwordOf(change, context), context, pve)
+      const {addresses, request} = prepared
+      batches.push({request, addresses, names: [request.name]})
+      yield* checkTogether(batches)
+
+      let planned = await prepared.plan(guests)
+      const missing = planned.isErr() ? yield* missingSource(prepared) : undefined
+      if (missing !== undefined && context.templates !== undefined) {
+        yield* context.templates.build(missing)
+        planned = await prepared.plan(guests)
+      }
+
+      return planned.andTee(({guest}) => guests.push(guest))
+    })
+  }
 }
 
 /**
- * Repeats the steps of `createFromSource` that follow its first request. Fails with `conflict` if the guest was created
+ * Repeats the steps of a creation that follow its first request. Fails with `conflict` if the guest was created
  * from another source, or with the failure of a step.
  */
 export function resumeFromSource(
@@ -170,13 +206,14 @@ export function passwordOf(change: Change, {secretsOf}: WriteContext): Secret | 
   return password === undefined ? undefined : new Secret(password)
 }
 
-function prepareRequest(
+/** Builds the request of the create command for a file. Fails with `usage` or `not-found` for its values. */
+export function prepareRequest(
   {desired}: Change,
   password: Secret | undefined,
   context: PlanContext,
+  pve = creationServices(context),
 ): ResultAsync<PreparedRequest, Failure> {
-  const pve = creationServices(context)
-  const bind = <R extends GuestCreateRequest>(kind: GuestKind<R>, built: R): PreparedRequest => {
+  const bind = <R extends PreparedRequest['request']>(kind: GuestKind<R>, built: R): PreparedRequest => {
     const request = {
       ...built,
       refuseRootOptions: context.refuseRootOptions,
@@ -188,8 +225,9 @@ function prepareRequest(
       request,
       ...(isVm(request) && {vm: request}),
       expected: expectedBy(kind, request),
-      plan: () =>
-        planGuests(pve, kind, [{request}]).andThen(([plan]) =>
+      addresses: kind.addresses(request),
+      plan: (earlier) =>
+        planGuests(pve, kind, [{request}], [], earlier).andThen(([plan]) =>
           plan === undefined ? failAsync('unexpected', 'no guest was planned') : okAsync(plan),
         ),
     }

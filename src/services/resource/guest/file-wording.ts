@@ -25,7 +25,7 @@ const KEYS_BY_FLAG = dictionary<readonly string[]>({
 
 /** Alternatives that a file cannot express. */
 const FLAG_ONLY = /(?:,? or (?:add )?|\. To [^.]*)--(?:allow-duplicate|if-not-exists|no-ssh-key|overcommit|replace)\b/g
-const FLAG = /(?<![^\s(])--([a-z][a-z\d-]*)/g
+const FLAG = /(?<![^\s(])--([a-z][a-z\d-]*)(?: FILE\b)?/g
 
 /** Rewords the checks that `apply` shares with commands such as `vm create`, to name the keys of a file instead of flags. */
 export class FileWording {

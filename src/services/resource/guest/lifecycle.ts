@@ -1,7 +1,7 @@
 import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {adoptsVolume} from '../../../domain/create/unfinished.js'
 import {defined} from '../../../domain/defined.js'
-import type {Failure} from '../../../domain/failure.js'
+import {fail, prefixed, type Failure} from '../../../domain/failure.js'
 import {readOrigin, type Unfinished} from '../../../domain/guest-config/origin.js'
 import type {GuestType} from '../../../domain/guest.js'
 import {isOn} from '../../../domain/resource/fields.js'
@@ -11,26 +11,30 @@ import {
   expandCount,
   hasSource,
 } from '../../../domain/resource/guest/creation-fields.js'
+import {guestFields} from '../../../domain/resource/guest/fields.js'
 import type {Change, Desired, Resource} from '../../../domain/resource/resource.js'
 import type {Settings} from '../../../domain/resource/settings.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
 import {GuestFinishService} from '../../create/finish.js'
-import type {Assessment, PlanContext, ResourceKind, WriteContext} from '../kind.js'
+import type {Assessment, PlanContext, PlannedWrite, ResourceKind, ResourceStage, WriteContext} from '../kind.js'
 import {assessCreation, rawLinesWarning, variableWarnings} from './assess-creation.js'
 import {createBlank, withoutAdditions} from './blank.js'
-import {createFromSource, resumeFromSource} from './create.js'
+import {CreationPlanner, resumeFromSource, typeOf} from './create.js'
 import {assessDeletion, deleteGuest} from './delete.js'
 import {removeEmptyArchive} from './empty-archive.js'
 import {FileWording} from './file-wording.js'
 import {requireGuest} from './lookup.js'
 import {assessPower, restartGuest, setPower} from './power.js'
 import {readState} from './read.js'
-import {configureGuest} from './update.js'
+import {isTemplateWithoutSource, rebuildTemplate} from './rebuild-template.js'
+import {configureGuest, writable} from './update.js'
+import {checkUserDataResume, runUserData} from './user-data.js'
 
 /** Adds creation, deletion and the power state to a kind that reads and updates guests. */
 export function withLifecycle(type: GuestType, kind: ResourceKind): ResourceKind {
   const fields = {...kind.fields, ...creationFields(type)}
-  const wording = new FileWording(Object.keys(fields))
+  const wording = wordingFor(type)
   return {
     ...kind,
     fields,
@@ -54,6 +58,35 @@ export function withLifecycle(type: GuestType, kind: ResourceKind): ResourceKind
     restart: ({id}, context) => requireGuest(context.reader, id).andThen((guest) => restartGuest(guest, context)),
     belongsTo: (resource, set) => resource.set === set,
   }
+}
+
+/** A template must exist before its clones are planned, and all empty containers of a node share one archive. */
+export const PARALLEL_CREATION: NonNullable<ResourceStage['parallel']> = {
+  isIndependent: ({action, desired, settings}) =>
+    action === 'create' && hasSource(desired.document) && settings['template'] !== '1',
+  plan: (changes, context) =>
+    safeTry(async function* () {
+      const planner = new CreationPlanner(context)
+      const writes: PlannedWrite[] = []
+      for (const change of changes) {
+        const wording = wordingFor(typeOf(change))
+        const plan = yield* planner
+          .plan(change)
+          .mapErr((cause) => prefixed(`${change.kind} ${change.id}`, wording.failure(cause)))
+        writes.push(() =>
+          plan
+            .apply(context.wait)
+            .andThen(({vmid}) => completeOrRemove(vmid, change, context))
+            .mapErr((cause) => wording.failure(cause)),
+        )
+      }
+
+      return ok(writes)
+    }),
+}
+
+function wordingFor(type: GuestType): FileWording {
+  return new FileWording(Object.keys({...guestFields(type), ...creationFields(type)}))
 }
 
 const fresh = (context: WriteContext): WriteContext => ({...context, reader: context.reader.fresh()})
@@ -90,6 +123,16 @@ function assess(kind: ResourceKind, change: Change, context: PlanContext): Resul
     const guest = yield* requireGuest(context.reader, change.id)
     if (change.action === 'delete') return assessDeletion(guest, change, context)
 
+    const {origin} = yield* originOf(change.id, context.reader)
+    if (origin?.unfinished?.build !== undefined && !guest.template && change.keys.includes('template')) {
+      return fail('conflict', 'its build has not finished', {
+        hint: prose`Wait for the command that builds it. If that no longer runs: ${homelab`proxmox vm delete ${guest.vmid} --force`}`,
+      })
+    }
+
+    const mark = yield* markOf(change.id, change.desired, context)
+    if (mark !== undefined) yield* checkUserDataResume(guest, mark, change, context)
+
     // A new container cannot get raw `lxc.*` lines through the API. That must not stop a run that resumes its creation.
     const isNew = change.isUnfinished === true || context.emptyDisks === true
     const lacksRawLines = isNew && change.keys.includes('lxc') && change.present?.settings['lxc'] === undefined
@@ -120,7 +163,7 @@ function write(kind: ResourceKind, change: Change, context: WriteContext): Resul
     if (mark !== undefined) {
       // The conversion to a template comes after all steps of the create command.
       if (mark.isBlank !== true && !guest.template) yield* resumeFromSource(guest, mark, change, context)
-      return complete(change.id, change.desired, context)
+      return complete(change.id, change, context)
     }
 
     const state = change.keys.includes('state') ? change.settings['state'] : undefined
@@ -137,10 +180,22 @@ function write(kind: ResourceKind, change: Change, context: WriteContext): Resul
 }
 
 function create(change: Change, context: WriteContext): ResultAsync<void, Failure> {
+  return createUnfinished(change, context).andThen((vmid) => completeOrRemove(vmid, change, context))
+}
+
+/** Returns the VMID of the new guest. */
+function createUnfinished(change: Change, context: WriteContext): ResultAsync<number, Failure> {
+  if (isTemplateWithoutSource(change)) return rebuildTemplate(change, context)
+  if (!hasSource(change.desired.document)) return createBlank(change, context)
+
+  const planned = new CreationPlanner(context).plan(change)
+  return planned.andThen((plan) => plan.apply(context.wait)).map(({vmid}) => vmid)
+}
+
+function completeOrRemove(vmid: number, change: Change, context: WriteContext): ResultAsync<void, Failure> {
   const {desired} = change
   return safeTry(async function* () {
-    const vmid = yield* hasSource(desired.document) ? createFromSource(change, context) : createBlank(change, context)
-    const completed = await complete(String(vmid), desired, context)
+    const completed = await complete(String(vmid), change, context)
     if (completed.isOk()) return completed
 
     const isRejected = completed.error.kind === 'invalid-parameter' && !adoptsVolume(vmid, change.settings)
@@ -154,12 +209,18 @@ function create(change: Change, context: WriteContext): ResultAsync<void, Failur
 }
 
 /** Gives a new guest all its settings, starts it if that is wanted, and removes the marker last. Every step can be repeated. */
-function complete(id: string, desired: Desired, earlier: WriteContext): ResultAsync<void, Failure> {
+function complete(id: string, change: Change, earlier: WriteContext): ResultAsync<void, Failure> {
+  const {desired} = change
   const context = fresh(earlier)
   const {reader, wait} = context
   const {start, state} = desired.document
   const isBlank = !hasSource(desired.document)
   return safeTry(async function* () {
+    if (desired.userData !== undefined) {
+      const booting = fresh(earlier)
+      yield* runUserData(yield* requireGuest(booting.reader, id), change, booting)
+    }
+
     const guest = yield* requireGuest(reader, id)
     if (isBlank && guest.type === 'lxc') yield* removeEmptyArchive(reader.pve, guest.node, wait)
 
@@ -169,10 +230,4 @@ function complete(id: string, desired: Desired, earlier: WriteContext): ResultAs
     if (state === 'stopped' && guest.status !== 'stopped') yield* setPower('shutdown', guest, context)
     return reader.pve.service(GuestFinishService).removeMark(guest, (text) => wait.onWarning?.(text))
   })
-}
-
-/** The patch without the raw `lxc.*` lines, which the API cannot write. */
-function writable(desired: Desired, present: Settings) {
-  const {lxc: _lines, ...patch} = desired.patch(present)
-  return patch
 }

@@ -204,3 +204,9 @@ function finished(
 }
 
 const digestOf = ({config}: GuestState): string | undefined => textOf(config['digest']) || undefined
+
+/** The patch without the raw `lxc.*` lines, which the API cannot write. */
+export function writable(desired: Desired, present: Settings) {
+  const {lxc: _lines, ...patch} = desired.patch(present)
+  return patch
+}

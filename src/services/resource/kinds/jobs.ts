@@ -1,16 +1,23 @@
 import {ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
+import {compact} from '../../../domain/compact.js'
+import {defined} from '../../../domain/defined.js'
 import {REPLICATION} from '../../../domain/entry/cluster.js'
 import type {EntryKind} from '../../../domain/entry/kind.js'
 import type {Failure} from '../../../domain/failure.js'
+import {NEW_JOB_DEFAULTS} from '../../../domain/job/job.js'
 import {entryFields, isOn, itemsOf, type Field} from '../../../domain/resource/fields.js'
 import type {Mistake} from '../../../domain/resource/format.js'
 import type {Change, Desired, Document, Resource} from '../../../domain/resource/resource.js'
 import {applyPatch, splitList, type Patch, type Settings} from '../../../domain/resource/settings.js'
 import {prose, runOn} from '../../../domain/text/advice.js'
+import {jobFrom} from '../../../repositories/cluster/jobs.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
+import {Visibility} from '../../access/visibility.js'
+import {jobWarnings} from '../../job/warnings.js'
+import {Inventory} from '../../lookup/inventory.js'
 import {BackupLosses} from '../../storage/backup-losses.js'
 import type {Assessment, PlanContext, ResourceKind} from '../kind.js'
-import {combined, GUEST_DELETION, guestRow, loginOf, named, pruningChanges, refuse} from './checks.js'
+import {combined, GUEST_DELETION, guestRow, isGuest, loginOf, named, pruningChanges, refuse} from './checks.js'
 import {ConfigResource} from './config-resource.js'
 
 const BACKUP_JOB: EntryKind = {
@@ -78,29 +85,56 @@ function assessBackupJob(change: Change, context: PlanContext) {
     runOn(
       'node',
     )`pvesh set /cluster/backup/${id} ${key in settings ? [`--${key}`, String(settings[key])] : ['--delete', key]}`
-  return ResultAsync.combine([loginOf(context.reader), assessRetention(change, context)]).map(([login, retention]) =>
-    combined([
-      retention,
-      !selects && refuse('selects no guests', 'Set vmids, pool or "all: true"'),
-      action === 'update' &&
-        'pool' in settings &&
-        'exclude' in settings &&
-        refuse('is removed by every change of a job for a pool', 'Set "exclude: null"', 'exclude'),
-      login !== 'root@pam' &&
-        present?.settings['dumpdir'] !== undefined &&
-        refuse('only root@pam with a password may change a job with dumpdir', 'Change it with pvesh on a node'),
-      ...['dow', 'starttime'].map((key) => keys.includes(key) && refuse('is not stored', 'Use schedule instead', key)),
-      ...ROOT_ONLY.map(
-        (key) =>
-          login !== 'root@pam' &&
-          keys.includes(key) &&
-          refuse('only root@pam with a password may change this', prose`Run on a node: ${command(key)}`, key),
-      ),
-    ]),
+  return ResultAsync.combine([loginOf(context.reader), assessRetention(change, context)]).map(
+    async ([login, retention]) =>
+      combined([
+        retention,
+        selects && {warnings: await commandWarnings(change, context)},
+        !selects && refuse('selects no guests', 'Set vmids, pool or "all: true"'),
+        action === 'update' &&
+          'pool' in settings &&
+          'exclude' in settings &&
+          refuse('is removed by every change of a job for a pool', 'Set "exclude: null"', 'exclude'),
+        login !== 'root@pam' &&
+          present?.settings['dumpdir'] !== undefined &&
+          refuse('only root@pam with a password may change a job with dumpdir', 'Change it with pvesh on a node'),
+        ...['dow', 'starttime'].map(
+          (key) => keys.includes(key) && refuse('is not stored', 'Use schedule instead', key),
+        ),
+        ...ROOT_ONLY.map(
+          (key) =>
+            login !== 'root@pam' &&
+            keys.includes(key) &&
+            refuse('only root@pam with a password may change this', prose`Run on a node: ${command(key)}`, key),
+        ),
+      ]),
   )
 }
 
+/** The warnings of `job create`. The references already report a storage that is missing. */
+async function commandWarnings({desired, id, settings}: Change, {changes, reader}: PlanContext): Promise<string[]> {
+  const resources = desired.locate && (await reader.pve.repository(Inventory).resources().unwrapOr(undefined))
+  if (resources === undefined) return []
+
+  const {storage, ...rest} = jobFrom({id, ...settings})
+  const isPlanned = changes.some((other) => other.kind === 'storage' && other.id === storage)
+  const isKnown = !isPlanned && resources.storages.some((other) => other.storage === storage)
+  const job = {...rest, ...(isKnown && defined({storage}))}
+  const hiddenPools = await reader.pve
+    .service(Visibility)
+    .hiddenPools(compact([job.pool]))
+    .unwrapOr(new Map())
+  const mayGetGuests = changes.some((other) => isGuest(other) && other.action !== 'delete')
+  return jobWarnings(job, job, resources, hiddenPools, mayGetGuests).unwrapOr([])
+}
+
 class BackupJobResource extends ConfigResource {
+  creationDefaults({storage}: Patch): Settings {
+    const {compress, mode, notesTemplate} = NEW_JOB_DEFAULTS
+    // The server accepts a notes template only together with a storage.
+    return {compress, mode, ...(typeof storage === 'string' && {'notes-template': notesTemplate})}
+  }
+
   override check({all, exclude, pool, vmids}: Document): Mistake[] {
     const given = {vmids: itemsOf(vmids).length > 0, all: isOn(all), pool: itemsOf(pool).length > 0}
     const [first, ...others] = Object.entries(given)

@@ -145,6 +145,7 @@ const TOPICS = [
     'restore-test',
     'audit',
     'backup-test',
+    'cluster-power',
   ],
   ...['resource', 'role', 'history', 'migration', 'overview', 'top', 'doctor', 'completion', 'context', 'simulator'],
 ]

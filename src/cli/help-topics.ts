@@ -80,7 +80,7 @@ export const TOPICS: ReadonlyMap<string, string> = new Map(
     'proxmox acl': 'Manage permissions of users, groups and API tokens.',
     'proxmox api': 'Send a request directly to the Proxmox VE API.',
     'proxmox backup': 'Back up and restore VMs and containers.',
-    'proxmox cluster': 'Show cluster status, resources, options and logs.',
+    'proxmox cluster': 'Inspect, shut down and start the cluster.',
     'proxmox firewall': 'Manage cluster, node and guest firewalls.',
     'proxmox firewall alias': 'Manage aliases (named IP addresses and networks).',
     'proxmox firewall group': 'Manage security groups (reusable sets of rules).',

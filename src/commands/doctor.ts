@@ -1,5 +1,6 @@
 import {TestFiles} from '../cli/backup-test/history.js'
 import {BaseCommand} from '../cli/base-command.js'
+import {recordFileOf} from '../cli/cluster-power/record-file.js'
 import {findingsText} from '../cli/doctor/text.js'
 import {allContextsFlag, choicesFlag, durationFlag} from '../cli/flags.js'
 import {paintFindings} from '../cli/output/findings.js'
@@ -58,6 +59,7 @@ export default class Doctor extends BaseCommand<DoctorReport> {
         return configuredWaivers(this, endpoints, facts)
       },
       backupTests: testRecord.list(),
+      haBeforeShutdown: (await recordFileOf(this)).read().unwrapOr(undefined)?.ha,
       ...(ssh !== undefined && {ssh}),
     })
     this.progress.start('check the cluster')

@@ -1,7 +1,7 @@
-import os from 'node:os'
 import {err, type Result} from 'neverthrow'
 import {moveText, section} from '../../cli/node/move-command.js'
 import {policyOf} from '../../cli/placement-flags.js'
+import {thisMachine} from '../../cli/process/this-machine.js'
 import type {ContextSettings} from '../../config/configuration.js'
 import type {AppEnvironment} from '../../config/locations.js'
 import {bootId} from '../../config/process/identity.js'
@@ -10,7 +10,6 @@ import type {Failure} from '../../domain/failure.js'
 import {maxBackupAge} from '../backup/catalog/schedule.js'
 import {assess} from '../backup/catalog/verdict.js'
 import type {Autopilot} from '../core/autopilot.js'
-import {ownName} from '../core/settings/location.js'
 import {primaryTargets} from '../core/settings/target.js'
 import {updatesText} from '../core/settings/update.js'
 import {NodeUpgradeService, type NodeUpgradePlan} from '../updates/nodes/service.js'
@@ -38,8 +37,7 @@ export async function nodeUpgradeService(
         nodeRoute: installation.nodeRoute,
         parallel: PARALLEL,
         ownBootId: bootId(),
-        ownName: ownName(),
-        ownMacs: Object.values(os.networkInterfaces()).flatMap((cards = []) => cards.map(({mac}) => mac.toUpperCase())),
+        ...thisMachine(),
         drains: {
           journals: journalsOf(environment, context.name),
           policy: policyOf({}, context),

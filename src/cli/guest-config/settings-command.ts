@@ -1,4 +1,5 @@
 import {Flags} from '@oclif/core'
+import {startupValue} from '../../domain/guest-config/startup-order.js'
 import type {GuestType} from '../../domain/guest.js'
 import {nameKey} from '../../services/guest-config/config.js'
 import {BaseCommand} from '../base-command.js'
@@ -14,6 +15,10 @@ const settingFlags = {
   description: textFlag('Description, shown as notes in the Proxmox VE web UI. Use @FILE to read a file.', 'TEXT'),
   tags: textFlag("Replace the guest's tags with this comma-separated list.", 'a,b'),
   'on-boot': Flags.boolean({allowNo: true, description: 'Start the guest when its node boots.'}),
+  startup: textFlag(
+    "Position of the guest in the node's startup order, and delays in seconds, e.g. order=2,up=30,down=60.",
+    'ORDER',
+  ),
   protection: Flags.boolean({allowNo: true, description: 'Protect the guest and its disks from deletion.'}),
 }
 
@@ -33,7 +38,8 @@ export abstract class GuestSetCommand extends BaseCommand {
 
   override async run() {
     const {argv, flags} = await this.parse(this.ctor as typeof GuestSetCommand)
-    const words = [...(argv as string[]), ...pairsFromFlags(this.guestType, flags)]
+    const startup = flags.startup === undefined ? undefined : this.unwrap(startupValue(flags.startup))
+    const words = [...(argv as string[]), ...pairsFromFlags(this.guestType, {...flags, startup})]
     return setConfig(this, this.guestType, words, flags)
   }
 }
@@ -47,6 +53,7 @@ function pairsFromFlags(type: GuestType, flags: SetFlags): string[] {
     [nameKey(type)]: flags.name,
     onboot: flags['on-boot'],
     protection: flags.protection,
+    startup: flags.startup,
     tags: flags.tags,
     memory: withUnit(flags.memory),
     swap: withUnit(flags.swap),

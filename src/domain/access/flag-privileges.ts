@@ -73,6 +73,8 @@ const RULES: readonly FlagRule[] = [
     with: ['--cicustom', 'cicustom='],
     grants: ['/storage Datastore.AllocateSpace'],
   },
+  {commands: ['vm set'], with: ['--startup'], grants: ['/ Sys.Modify', '/vms VM.Config.Options']},
+  {commands: ['lxc set'], with: ['--startup'], grants: ['/vms VM.Config.Options']},
   {commands: SET_VM, with: ['template='], grants: ['/vms VM.Allocate', '/vms VM.Config.Options']},
   {commands: ['vm disk attach'], with: ['--bus'], grants: ['/vms VM.Config.Disk']},
   {

@@ -38,6 +38,8 @@ proxmox backup upload: ?
 proxmox cluster log: ?
 proxmox cluster options: / Sys.Audit, /vms VM.Audit
 proxmox cluster resources --type: /storage Datastore.Audit
+proxmox cluster shutdown: ?
+proxmox cluster start: ?
 proxmox cluster status: / Sys.Audit, /nodes Sys.Audit, /storage Datastore.Audit
 proxmox firewall alias create --address: / Sys.Audit, / Sys.Modify
 proxmox firewall alias delete --guest --yes: /vms VM.Audit, /vms VM.Config.Network

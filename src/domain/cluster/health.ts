@@ -22,6 +22,8 @@ export interface HaStatus {
   readonly master?: string
   /** `armed`, `standby`, `disarming` or `disarmed`; absent before Proxmox VE 9.2. */
   readonly fencing?: string
+  /** `freeze` or `ignore`; absent while HA is armed. */
+  readonly resourceMode?: string
   /** The resources that HA manages. */
   readonly services: readonly {readonly id: string; readonly node: string; readonly state: string}[]
 }

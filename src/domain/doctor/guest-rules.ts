@@ -1,3 +1,4 @@
+import {HA_OFF_STATES, type RecordedHa} from '../cluster-power/record.js'
 import type {HaStatus} from '../cluster/health.js'
 import type {ClusterResources} from '../cluster/resources.js'
 import {attachCommand} from '../device/disk-rules.js'
@@ -132,10 +133,11 @@ export function snapshotFindings(
   })
 }
 
-/** Guests that HA has given up or still has to recover, disarmed fencing, and nodes in maintenance mode. */
+/** Guests that HA has given up or still has to recover, HA that is off, and nodes in maintenance mode. */
 export function haFindings(
   {fencing, services}: HaStatus,
   {guests, nodes}: Pick<ClusterResources, 'guests' | 'nodes'>,
+  beforeShutdown: RecordedHa = {},
 ): Diagnosis[] {
   const empty = nodes
     .filter(({haState}) => haState === 'maintenance')
@@ -171,6 +173,16 @@ export function haFindings(
     // Not the command that arms HA: during network maintenance, that could reboot nodes.
     fix: homelab`proxmox api get /cluster/ha/status/current`,
   }
+  const isLeftOff =
+    (isDisarmed && beforeShutdown.mode === 'armed') ||
+    services.some(({id, state}) => beforeShutdown.states?.[id] === 'started' && HA_OFF_STATES.has(state))
+  const leftOff: Diagnosis = {
+    ...disarmed,
+    message: 'HA is still off after a cluster shutdown',
+    evidence: 'HA neither starts nor recovers its guests',
+    fix: homelab`proxmox cluster start`,
+  }
+  if (isLeftOff) return [...failed, leftOff, ...empty]
   return [...failed, ...(isDisarmed ? [disarmed] : []), ...empty]
 }
 

@@ -176,11 +176,11 @@ export class ClusterInfoRepository extends Repository {
     return requestRows('read the state of high availability', () => this.api.cluster.ha.status.current.$get()).map(
       (rows) => {
         const master = asText(rows.find((row) => row.type === 'master')?.node)
-        const fencing = asText(rows.find((row) => row.type === 'fencing')?.['armed-state'])
+        const fencing = rows.find((row) => row.type === 'fencing')
         return {
           quorate: asFlag(rows.find((row) => row.type === 'quorum')?.quorate),
           ...(master !== undefined && {master}),
-          ...(fencing !== undefined && {fencing}),
+          ...defined({fencing: asText(fencing?.['armed-state']), resourceMode: asText(fencing?.['resource_mode'])}),
           services: rows
             .filter((row) => row.type === 'service')
             .map((row) => ({
@@ -190,6 +190,16 @@ export class ClusterInfoRepository extends Repository {
             })),
         }
       },
+    )
+  }
+
+  /** The IDs of the resources that the HA manager still keeps running or moves; `GET /cluster/ha/status/current`. */
+  activeHaResources(): ResultAsync<string[], Failure> {
+    return requestRows('read the state of high availability', () => this.api.cluster.ha.status.current.$get()).map(
+      (rows) =>
+        rows
+          .filter((row) => row.type === 'service' && !['error', 'stopped'].includes(asText(row.crm_state) ?? 'stopped'))
+          .map((row) => asText(row.sid) ?? ''),
     )
   }
 

@@ -59,6 +59,8 @@ interface RulesPath {
   $(rule: string): {$delete(): Promise<unknown>}
 }
 
+type StatusPath = Record<'arm-ha' | 'disarm-ha', {$post(parameters: object): Promise<unknown>}>
+
 const sidOf = ({type, vmid}: Pick<Guest, 'type' | 'vmid'>): string => `${type === 'lxc' ? 'ct' : 'vm'}:${vmid}`
 
 /** Guests that HA manages, and the rules about where they run; `/cluster/ha/…` (needs Sys.Audit on `/`). */
@@ -88,6 +90,16 @@ export class HaRepository extends Repository {
   /** `DELETE /cluster/ha/resources/{sid}` */
   remove(sid: string): ResultAsync<void, Failure> {
     return requestChange(`remove ${sid} from HA`, () => this.api.cluster.ha.resources.$(sid).$delete())
+  }
+
+  /** Queues the request, since 9.2; `POST /cluster/ha/status/disarm-ha`. */
+  disarm(mode: 'freeze' | 'ignore'): ResultAsync<void, Failure> {
+    return requestChange('disarm HA', () => this.statusPath()['disarm-ha'].$post({'resource-mode': mode}))
+  }
+
+  /** Queues the request, since 9.2; `POST /cluster/ha/status/arm-ha`. */
+  arm(): ResultAsync<void, Failure> {
+    return requestChange('arm HA', () => this.statusPath()['arm-ha'].$post({}))
   }
 
   /** Lists the HA groups, which exist until all nodes run 9.0 or later; `GET /cluster/ha/groups`. */
@@ -153,6 +165,11 @@ export class HaRepository extends Repository {
         .filter(({group}) => group === name)
         .map(({sid}) => requestChange(what, () => resources.$(sid).$put({delete: 'group'}))),
     ).andThen(() => requestChange(what, () => groups.$(name).$delete()))
+  }
+
+  /** The types of proxmox-api do not include disarming yet. */
+  private statusPath(): StatusPath {
+    return this.api.cluster.ha.status as unknown as StatusPath
   }
 
   /** The types of proxmox-api do not include HA rules yet. */

@@ -6,10 +6,12 @@ import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import type {NodeDetails, NodeTime} from '../../domain/node/info.js'
 import type {ClusterNode} from '../../domain/node/node.js'
+import {parseWakeTarget, type WakeTarget} from '../../domain/node/wake-on-lan.js'
 import {asRecord} from '../../domain/unknown-value.js'
 import {
   asFlag,
   asNumber,
+  asPropertyString,
   asText,
   requestAndParse,
   requestChange,
@@ -173,10 +175,10 @@ export class NodePowerRepository extends Repository {
     return requestChange(`${command} node ${node}`, () => this.api.nodes.$(node).status.$post({command}))
   }
 
-  /** True if the node's options have a MAC address for Wake-on-LAN. `GET /nodes/{node}/config` (needs Sys.Audit on `/`) */
-  hasWakeAddress(node: string): ResultAsync<boolean, Failure> {
+  /** Undefined if the node's options have no MAC address for Wake-on-LAN. `GET /nodes/{node}/config` (needs Sys.Audit on `/`) */
+  wakeTarget(node: string): ResultAsync<WakeTarget | undefined, Failure> {
     return requestRecord(`read the options of node ${node}`, () => this.api.nodes.$(node).config.$get()).map(
-      (options) => options['wakeonlan'] !== undefined,
+      (options) => parseWakeTarget(asPropertyString(options['wakeonlan']) ?? ''),
     )
   }
 

@@ -184,6 +184,14 @@ export function grantsByRule(line: ParsedCommandLine, release: string): readonly
     return [...new Set(grants)]
   }
 
+  // These commands cannot be recorded, because they power the nodes off.
+  if (line.command === 'proxmox cluster shutdown' || line.command === 'proxmox cluster start') {
+    // The addresses of guests tell which of them serve a storage.
+    const addresses = grantsFor([], recordedUses({command: 'proxmox vm ip'}, release))
+    const reading = ['/ Sys.Audit', '/nodes Sys.Audit', '/storage Datastore.Audit', '/vms VM.Audit']
+    return [...new Set([...reading, ...addresses, '/ Sys.Console', '/nodes Sys.PowerMgmt', '/vms VM.PowerMgmt'])]
+  }
+
   const onlyListsUpdates = line.command === 'proxmox node updates' && !line.options.includes('--refresh')
   if (onlyListsUpdates && compareReleases(release, '9.3') >= 0) return ['/nodes Sys.Audit']
   if (line.newGuests === undefined) return backupGrants(line, release) ?? firewallGrants(line)

@@ -81,7 +81,10 @@ export const CHECKS = {
       facts.within(facts.pve.repository(ClusterInfoRepository).ha(), SEVERAL_REQUESTS),
       facts.resources(),
     ] as const).andThen(([ha, resources]) =>
-      haDisks(facts, ha, resources).map((found) => [...haFindings(ha, resources), ...found]),
+      haDisks(facts, ha, resources).map((found) => [
+        ...haFindings(ha, resources, facts.settings.haBeforeShutdown),
+        ...found,
+      ]),
     ),
 
   locks: (facts) =>

@@ -2,6 +2,7 @@ import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import type {Permissions} from '../../domain/access/permissions.js'
 import type {IgnoreRule} from '../../domain/audit/ignore.js'
 import type {AuditReport} from '../../domain/audit/report.js'
+import type {RecordedHa} from '../../domain/cluster-power/record.js'
 import type {ClusterResources, ClusterStatus} from '../../domain/cluster/resources.js'
 import type {OnNode} from '../../domain/doctor/node-rules.js'
 import type {StorageOnNode} from '../../domain/doctor/storage-rules.js'
@@ -44,6 +45,8 @@ export interface DoctorSettings {
   readonly auditIgnore?: readonly IgnoreRule[]
   readonly auditWaivers?: Waivers
   readonly backupTests?: readonly RecordedTest[]
+  /** Set if a `cluster shutdown` on this machine has not been undone. */
+  readonly haBeforeShutdown?: RecordedHa | undefined
 }
 
 /** The data that the checks need. Each fact is read once, when a check first needs it. */

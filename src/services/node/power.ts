@@ -29,7 +29,7 @@ export interface NodePowerChange extends NodePowerPreview, TaskResult {
 
 const POLL_MS = 2000
 /** Failures that are normal while a node restarts. */
-const TRANSIENT_FAILURES: ReadonlySet<Failure['kind']> = new Set([
+export const TRANSIENT_FAILURES: ReadonlySet<Failure['kind']> = new Set([
   'node-offline',
   'outcome-unknown',
   'protocol-error',
@@ -134,7 +134,8 @@ export class NodePowerService extends Service {
 
   /** Warns about a missing MAC address, which can be set only while the node is on. A failed request gives no warning. */
   private async wakeWarnings(node: string): Promise<Prose[]> {
-    if (await this.machines.hasWakeAddress(node).unwrapOr(true)) return []
+    const target = await this.machines.wakeTarget(node)
+    if (target.isErr() || target.value !== undefined) return []
 
     // Only another node can send the packet.
     const status = await this.cluster.status()

@@ -30,9 +30,24 @@ export function startAll(call: Call): string {
   const force = call.flag('force') ?? false
   return call.startTask('startall', '', async (task) => {
     await waitForQuorum(call, task)
+    removeBackupLocks(call, task)
     const groups = guestGroups(call, call.node, (guest) => force || startsWithNode(call, guest))
     await startGuests(call, task, groups)
   })
+}
+
+/** Removes the locks that interrupted backups have left, unless a backup is running. */
+function removeBackupLocks({node, world}: Call, task: Task): void {
+  const tasks = [...world.store.of('tasks').values()]
+  if (tasks.some((other) => other.node === node && other.type === 'vzdump' && other.status === undefined)) return
+
+  for (const guest of [...world.store.of('guests').values()]) {
+    const {lock, ...config} = guest.config
+    if (guest.node !== node || lock !== 'backup') continue
+
+    world.store.of('guests').update(guest.vmid, {config})
+    task.log(`removed left over backup lock from '${guest.vmid}'!`)
+  }
 }
 
 /** Starts stopped guests one after another, with the pause that each of them requests. Returns the VMIDs of those that failed. */

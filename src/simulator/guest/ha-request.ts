@@ -26,13 +26,14 @@ export function isHaManaged(
   vmid: number,
 ): boolean {
   const resource = byHa ? undefined : haResource(world, type, vmid)
-  return resource !== undefined && resource['state'] !== 'ignored'
+  const ignoresAll = world.store.of('haManager').get('manager')?.disarm?.mode === 'ignore'
+  return resource !== undefined && resource['state'] !== 'ignored' && !ignoresAll
 }
 
 /** The field `ha` in the status of a guest. */
 export function haStatus(world: World, type: GuestType, vmid: number): PropertyRecord {
   const resource = haResource(world, type, vmid)
-  if (!resource) return {managed: 0}
+  if (!resource || !isHaManaged({world}, type, vmid)) return {managed: 0}
 
   const {group} = resource
   const service = world.store.of('haManager').get('manager')?.services[haId(type, vmid)]

@@ -137,6 +137,8 @@ class Round {
       }
 
       if (verb === 'stop') {
+        if (this.disarm) continue
+
         const configured = this.world.store.of('haResources')
         if (configured.has(sid)) configured.update(sid, {state: 'stopped'})
         if (target !== '') this.stopTimeouts.set(sid, Number(target))
@@ -187,6 +189,9 @@ class Round {
       }
 
       case 'stopped': {
+        // Only `disabled` keeps a stopped guest on a node that has failed.
+        const isRecovered = resource.state !== 'disabled' && this.nodes[service.node] !== 'maintenance'
+        if (isRecovered && this.isLost(service.node)) return this.fence(service)
         // a stopped guest can be moved at once
         if (command && this.present.includes(service.node)) {
           return this.move(resource, {...service, node: resource.node}, command.verb, command.target)

@@ -29,6 +29,8 @@ const SEARCH_SECONDS = 3
 const RING_SECONDS = 4.1
 const BOOT_SECONDS = 5
 const FIRST_FIGURES_SECONDS = 12
+/** How long the firmware and the boot loader take. */
+const WAKE_SECONDS = 60
 
 /** Why a request cannot be forwarded to another node, as the proxy reports it. */
 interface Unreachable {
@@ -255,6 +257,16 @@ export class World {
     if (this.node(name).connected) return
 
     this.store.of('nodes').update(name, {connected: true, cutSince: undefined, joinedSince: this.clock.nowMs()})
+  }
+
+  /** Delivers a Wake-on-LAN packet. A node that is on or already booting ignores it. */
+  wakeNode(name: string): void {
+    const before = this.store.of('nodes').get(name)
+    if (before?.power !== 'off') return
+
+    this.clock.after(WAKE_SECONDS, () => {
+      if (this.store.of('nodes').get(name) === before) this.bootNode(name)
+    })
   }
 
   /** Boots a node: its guests are stopped, and its earlier tasks are marked as interrupted. */

@@ -24,6 +24,7 @@ const SCRIPTS = [
   ['vm clone scratch copy --storage nas', 'vm clone ubuntu-22.04 linked --linked --node pve2'],
   ['vm cloudinit set db --cicustom user=local:snippets/db.yml', 'vm set db ipconfig1=ip=dhcp ciuser=ann'],
   ['vm config set scratch template=1'],
+  ['vm set db --startup 2', 'lxc set dns --startup 1'],
   ['vm set scratch --cores 3 --unset net0', 'lxc set dns --unset swap'],
 ]
 

@@ -12,7 +12,8 @@ type Commands = Awaited<ReturnType<typeof allCommands>>
 const NOT_CARRIED_OUT = new Set(['--context', '--dry-run', '--no-wait', '--print-native'])
 
 /** Restoring the state does not undo injected faults or power a node on, and prompts may differ on a rerun. */
-const NOT_REPEATABLE = /^[!?] |^\$ homelab proxmox node (?:reboot|shutdown|wake) | >>> /
+const NOT_REPEATABLE =
+  /^[!?] |^\$ homelab proxmox (?:node (?:reboot|shutdown|wake) |cluster (?:shutdown|start)\b)| >>> /
 
 /** Returns the command that a scene line runs on the cluster. The privileges of `api` depend on its path. */
 export function commandIn(line: string, commands: Commands): ParsedCommandLine | undefined {

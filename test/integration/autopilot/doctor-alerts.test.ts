@@ -128,8 +128,8 @@ describe('doctor findings while the autopilot runs', () => {
   })
 
   it('a doctor finding is not resolved while its node is unreachable', async () => {
-    const locked = 'git: locked (backup), but no task is running'
-    await fault({kind: 'lock', vmid: 101})
+    const locked = 'git: locked (snapshot), but no task is running'
+    await fault({kind: 'lock', vmid: 101, lock: 'snapshot'})
     expect(await news()).to.include(`cluster_problem ${locked}`)
     const {id} = await fault({kind: 'node-offline', node: 'pve2'})
     expect(await news()).not.to.include(`service_recovered ${locked}`)

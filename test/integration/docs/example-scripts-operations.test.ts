@@ -148,7 +148,7 @@ describe('example scripts for containers and daily operations', () => {
       return undefined
     }
 
-    await scripts.run('power-failure', {args: ['pve1'], env: {GRACE: '10s'}})
+    await scripts.run('power-failure', {env: {GRACE: '10s'}})
     expect(runningAtNodeShutdown).to.deep.equal([[], [], []])
     expect([...world().store.of('nodes').values()].map(({power}) => power)).to.deep.equal(['off', 'off', 'off'])
   })

@@ -5,7 +5,7 @@ import {defined} from '../../../domain/defined.js'
 import {updateFindings} from '../../../domain/doctor/node-rules.js'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
 import {guestLabel, guestNameOrId, type Guest} from '../../../domain/guest.js'
-import {parseNics} from '../../../domain/guest/address.js'
+import {isThisMachine} from '../../../domain/guest/this-machine.js'
 import type {DrainPlan} from '../../../domain/migration/drain.js'
 import {blockedText} from '../../../domain/migration/plan.js'
 import {maintenanceCommand, nodeNotFound} from '../../../domain/node/node.js'
@@ -282,14 +282,8 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
 
   /** True if this machine is a running guest of a node. */
   private hasThisMachine(node: string): ResultAsync<boolean, Failure> {
-    const {ownMacs, ownName} = this.settings
     const isOwn = (guest: Guest): ResultAsync<boolean, Failure> =>
-      this.guests
-        .config(guest)
-        .map(
-          (config) =>
-            guest.name === ownName || parseNics(guest.type, config).some(({mac = ''}) => ownMacs.includes(mac)),
-        )
+      this.guests.config(guest).map((config) => isThisMachine(guest, config, this.settings))
     return this.cluster
       .current({nodes: [node]})
       .andThen(({guests}) => ResultAsync.combine(guests.filter((guest) => takesMemory(guest)).map(isOwn)))

@@ -323,7 +323,7 @@ function serviceEntry(
 ): Json {
   const service = manager?.services[sid]
   const node = service?.node ?? resource?.node
-  const state = verboseState(service, resource?.state)
+  const state = manager?.disarm?.mode === 'ignore' ? 'ignore' : verboseState(service, resource?.state)
   return {
     id: `service:${sid}`,
     type: 'service',

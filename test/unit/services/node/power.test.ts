@@ -77,7 +77,7 @@ function lab(uptimeBefore: number, {device, guests = [], journal, live = {}}: Ap
       return okAsync(undefined)
     },
     wake: () => okAsync('00:11:22:33:44:55'),
-    hasWakeAddress: () => okAsync(true),
+    wakeTarget: () => okAsync({mac: 'BC:24:11:00:00:01', address: '192.0.2.255', port: 9}),
   }
   const votes = {
     quorumDevice: () => okAsync(device),
@@ -127,7 +127,7 @@ describe('node power', () => {
     ] as const) {
       const pve = new StubPve().with(NodePowerRepository, {
         command: () => okAsync(),
-        hasWakeAddress: () => okAsync(true),
+        wakeTarget: () => okAsync({mac: 'BC:24:11:00:00:01', address: '192.0.2.255', port: 9}),
       })
       const {status} = pve.stub(Inventory)
       status.returns(errAsync(failure('unreachable', 'no answer')))

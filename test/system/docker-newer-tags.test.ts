@@ -163,6 +163,15 @@ describeAsRoot('Updates of a Compose project to newer tags', () => {
     expect(running()).to.equal(docker.image('server:1.32.7'))
   })
 
+  it('a tag that would be refused does not wait for min_age first', async () => {
+    site.write('app/.env', 'TAG=1.32.0\n')
+    start('server:${TAG}', '"./data-${TAG}:/data"')
+    configure({}, {min_age: '3d'})
+    expect(await run('update photos --newer patch --yes', 8))
+      .to.contain('also names a mount')
+      .and.not.to.contain('--ignore-min-age')
+  })
+
   it('an image with a lower version needs --allow-downgrade, under its tag and under a newer one', async () => {
     const version = () =>
       docker
@@ -174,7 +183,9 @@ describeAsRoot('Updates of a Compose project to newer tags', () => {
     docker.publish('moved:2.2', {version: '1.0.0', runs: IDLE})
     const original = read('app/compose.yaml')
 
-    expect(await run('update photos --check')).to.contain('downgrade')
+    expect(await run('update photos --check'))
+      .to.contain('downgrade')
+      .and.contain('update photos --newer minor')
     expect(await run('update photos --yes', 8)).to.contain('update photos --allow-downgrade')
     expect(await run('update photos --newer minor --yes', 8)).to.contain('lower than the running 2.1.5')
     expect([version(), read('app/compose.yaml')]).to.deep.equal(['2.1.5', original])

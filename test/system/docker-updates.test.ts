@@ -1,4 +1,5 @@
 import fs from 'node:fs'
+import path from 'node:path'
 import {expect} from 'chai'
 import {FolderSite} from '../helpers/autopilot/folder-site.js'
 import {describeAsRoot, TestDocker} from '../helpers/programs/docker.js'
@@ -98,6 +99,31 @@ for (const generation of ['current', 'classic'] as const) {
         expect(await run('update')).not.to.contain('saved')
       })
 
+      it('the printed steps mount every folder with photos, and lose no other file', async () => {
+        publish('web', '1')
+        start({web: {volumes: []}})
+        const files = ['/app/uploads/a.jpg', '/srv/uploads/b.jpg', '/albums/c.jpg']
+        for (const file of [...files, '/config/secret.key']) {
+          inside('web', `/busybox mkdir -p ${path.dirname(file)}; echo ${file} > ${file}`)
+        }
+
+        publish('web', '2')
+        const {hint} = (await site.homelab('autopilot', 'update', 'photos', '--json')).json().results[0].error
+        const steps = /(docker export .*?)\. In the folder .*?(mkdir .*?)\. Then add the mounts (.*), and recreate/
+        const [, keep, copy, mounts = ''] = steps.exec(hint) ?? expect.fail(hint)
+        docker.run('sh', '-c', `docker stop web && cd ${site.at('app')} && ${keep} && ${copy}`)
+        start({web: {volumes: mounts.split(' and ')}})
+        await run('update')
+
+        expect([versionOf('web'), inside('web', `/busybox cat ${files.join(' ')}`)]).to.deep.equal([
+          '2',
+          `${files.join('\n')}\n`,
+        ])
+        const [archive = ''] = fs.globSync(site.at('app/web-*.tar'))
+        expect(fs.statSync(archive).mode & 0o077).to.equal(0)
+        expect(docker.run('tar', '-xOf', archive, 'config/secret.key')).to.equal('/config/secret.key\n')
+      })
+
       it('other added files are saved in one private archive for 30 days, also by a rollback', async () => {
         for (const name of ['web', 'db']) publish(name, '1')
 
@@ -121,7 +147,10 @@ for (const generation of ['current', 'classic'] as const) {
         expect([`web${long}`, 'web/notes/hard', 'db/key'].map(read)).to.deep.equal(['long\n', '1\n', 'key\n'])
 
         inside('web', 'echo new > /new.pdf')
-        const [, second = ''] = /saved 1 file .* in (\S+)/.exec(await run('rollback photos --yes')) ?? []
+        const [, second = ''] =
+          /saved 1 file that the new containers lack \(web:\/new\.pdf\) .* in (\S+)/.exec(
+            await run('rollback photos --yes'),
+          ) ?? []
         expect(docker.run('tar', '-xOf', second, 'web/new.pdf')).to.equal('new\n')
 
         for (const days of [29, 31]) {

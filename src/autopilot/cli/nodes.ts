@@ -24,6 +24,7 @@ export async function nodeUpgradeService(
   autopilot: Autopilot,
   context: ContextSettings,
   environment: AppEnvironment,
+  lacksConfigFile = false,
 ): Promise<Result<NodeUpgradeService, Failure>> {
   const {installation, programs, settings, timing} = autopilot
   const pve = await autopilot.cluster()
@@ -35,6 +36,7 @@ export async function nodeUpgradeService(
     (connected) =>
       new NodeUpgradeService(connected, {
         programs,
+        lacksConfigFile,
         nodeRoute: installation.nodeRoute,
         parallel: PARALLEL,
         ownBootId: bootId(),
@@ -56,14 +58,16 @@ export function upgradePlanText({
   byHa,
   moves,
   node,
+  notChecked,
   restarts,
   shutdowns,
   tasks,
   updates,
   warnings = [],
 }: NodeUpgradePlan): string {
+  const found = updates.length === 0 ? 'no known updates' : updatesText(updates)
   return [
-    `${node}: ${updates.length === 0 ? 'no known updates' : updatesText(updates)}`,
+    `${node}: ${notChecked === undefined ? found : `not checked: ${notChecked}`}`,
     ...(tasks.length === 0 ? [] : [`Running tasks that must finish first: ${tasks.join(', ')}`]),
     ...section('Guests that HA will migrate off the node and back:', byHa, () => ''),
     ...section('Guests to migrate off the node and back:', moves, moveText),

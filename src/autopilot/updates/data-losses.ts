@@ -2,6 +2,7 @@
 
 import {err, ok, type Result} from 'neverthrow'
 import {failure, type Failure} from '../../domain/failure.js'
+import {sentences} from '../../domain/text/advice.js'
 import type {AvailableUpdate, DataLoss, Updater} from '../core/settings/update.js'
 import {isInstallable} from './found.js'
 
@@ -26,11 +27,12 @@ export async function checkKeepsData(
   updates: readonly AvailableUpdate[],
 ): Promise<Result<void, Failure>> {
   return (await lossesOf(updater, updates)).andThen((losses) => {
-    const [first] = losses
-    if (first === undefined) return ok()
+    if (losses.length === 0) return ok()
 
     const message = `cannot update ${service} without losing data: ${lossText(losses)}`
-    return err(failure('refused', message, {hint: first.hint, details: {reason: 'would-lose-data'}}))
+    // Whoever recreates the project for one container may replace the others too.
+    const hints = new Map(losses.map(({hint, problem}) => [problem, hint]))
+    return err(failure('refused', message, {hint: sentences(...hints.values()), details: {reason: 'would-lose-data'}}))
   })
 }
 

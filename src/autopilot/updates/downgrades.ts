@@ -21,10 +21,21 @@ export function refuseDowngrades(downgrades: readonly AvailableUpdate[], hint: P
   return downgrades.length === 0 ? ok() : fail('refused', skippedUpdateWarnings(downgrades).join('; '), {hint})
 }
 
-/** @param hasNewTag true if the files do not name the older image yet */
-export function downgradeHint(service: string, hasNewTag = false): Prose {
-  const command = homelab`autopilot update ${service} --allow-downgrade`
-  return hasNewTag
-    ? prose`To install it anyway, change the tag yourself, and run: ${command}`
-    : prose`To install it anyway: ${command}`
+/** @param options.ignoresAge true if the ages of the downgrades are unknown, because `min_age` was not applied */
+export function downgradeHint(
+  service: string,
+  downgrades: readonly AvailableUpdate[],
+  {ignoresAge = false}: {readonly ignoresAge?: boolean},
+): Prose {
+  const waits = ignoresAge || downgrades.some(({waitingUntil}) => waitingUntil !== undefined)
+  return prose`To install it anyway: ${downgradeCommand(service, waits)}`
+}
+
+/** The hint for an older image that the files do not name yet. */
+export function newTagDowngradeHint(service: string, waits: boolean): Prose {
+  return prose`To install it anyway, change the tag yourself, and run: ${downgradeCommand(service, waits)}`
+}
+
+function downgradeCommand(service: string, waits: boolean): Prose {
+  return homelab`autopilot update ${service} --allow-downgrade ${waits ? ['--ignore-min-age'] : []}`
 }

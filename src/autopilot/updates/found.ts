@@ -1,7 +1,7 @@
 import {failure, type Failure} from '../../domain/failure.js'
 import type {SeenTag} from '../../domain/image/newer-tags.js'
 import {homelab, prose} from '../../domain/text/advice.js'
-import type {AvailableUpdate} from '../core/settings/update.js'
+import {updateLabel, type AvailableUpdate} from '../core/settings/update.js'
 import {isLoginRefused} from './package-report.js'
 
 /** True for a regular update, and for a half-installed package whose installation needs to be finished. */
@@ -24,13 +24,14 @@ export function isUnchecked({state}: AvailableUpdate): boolean {
  * Returns a warning for each update that will not be installed automatically, and for each unreachable package source.
  */
 export function skippedUpdateWarnings(found: readonly AvailableUpdate[]): string[] {
-  return found.flatMap(({available, name, newerTags, reason, seenTags, state}) => {
+  return found.flatMap((update) => {
+    const {name, newerTags, reason, seenTags, state} = update
     if (newerTags !== undefined && Object.keys(newerTags).length === 0 && seenTags === undefined) return []
 
     const reasonSuffix = reason === undefined ? '' : `: ${reason}`
-    if (state === 'kept back') return [`${name} ${available ?? ''}`.trimEnd() + ` is kept back${reasonSuffix}`]
-    if (state === 'downgrade') return [`${name} ${available ?? ''}`.trimEnd() + ` is a downgrade${reasonSuffix}`]
-    if (state === 'refused') return [`${name} ${available ?? ''}`.trimEnd() + ` would lose data${reasonSuffix}`]
+    if (state === 'kept back') return [`${updateLabel(update)} is kept back${reasonSuffix}`]
+    if (state === 'downgrade') return [`${updateLabel(update)} is a downgrade${reasonSuffix}`]
+    if (state === 'refused') return [`${updateLabel(update)} would lose data${reasonSuffix}`]
     if (state === 'half-installed') return [`${name} is only partly installed${reasonSuffix}`]
     if (state === 'not checked') return [`${name} was not checked${reasonSuffix}`]
     if (state === 'pinned') return [`${name} is pinned to a version${reasonSuffix}`]

@@ -1,5 +1,6 @@
-import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
+import {ok, okAsync, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
+import {homelab, prose, sentences} from '../../domain/text/advice.js'
 import {previewBackup} from '../backup/backup-preview.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
@@ -7,8 +8,10 @@ import type {TagChange} from '../core/settings/tag-change.js'
 import {minAgeOf, type AvailableUpdate} from '../core/settings/update.js'
 import {hasDeclaredStop} from '../core/state/declared-stop.js'
 import {checkKeepsData, lossText} from './data-losses.js'
+import {downgradeHint, refuseDowngrades, withDowngradesAllowed} from './downgrades.js'
+import type {OfferOptions} from './offer.js'
 import {pathsToKeep} from './shared-paths.js'
-import {isBackedUpFirst, needsBackup} from './update-backups.js'
+import {checkRepositoryIsRead, isBackedUpFirst, needsBackup} from './update-backups.js'
 
 /** What an update of a service would do, for `--dry-run`. */
 export interface UpdatePreview {
@@ -28,24 +31,31 @@ export interface UpdatePreview {
   readonly updates: readonly AvailableUpdate[]
 }
 
+type PreviewOptions = OfferOptions & {readonly tags?: TagChange | undefined}
+
 /**
  * Previews an update without changing anything. Fails with the backup preview's failure if the pre-update backup could
- * not be made, and with `refused` if a rollback could not restore its databases, or a known update would lose data.
+ * not be made, and with `refused` if a rollback could not restore its databases, or a known update would lose data,
+ * or the only known one is a downgrade.
  */
 export function previewUpdate(
   autopilot: Autopilot,
   service: ServiceSettings,
-  ignoresAge = false,
+  options: PreviewOptions = {},
 ): ResultAsync<UpdatePreview, Failure> {
+  const {ignoresAge = false} = options
   return safeTry(async function* () {
     const updater = yield* await autopilot.updaters.of(service)
-    const preview = yield* previewSteps(autopilot, service, ignoresAge)
+    const preview = yield* previewSteps(autopilot, service, options)
     if (preview.isStopped) return ok(preview)
 
     // The last check may have refused an update whose cause is gone by now.
     const isDue = ({state}: AvailableUpdate) =>
       state === undefined || state === 'refused' || (ignoresAge && state === 'waiting')
     const due = preview.updates.filter((update) => isDue(update)).map(({state: _, ...update}) => update)
+    if (due.length === 0 && options.tags === undefined) yield* checkNoDowngrade(preview, options)
+
+    yield* checkRepositoryIsRead(autopilot, service)
     yield* await checkKeepsData(service.name, updater, due)
 
     // There may be updates that no check has found yet.
@@ -60,17 +70,25 @@ export function previewUpdate(
   })
 }
 
+function checkNoDowngrade({service, updates}: UpdatePreview, options: PreviewOptions): Result<void, Failure> {
+  const downgrades = updates.filter(({state}) => state === 'downgrade')
+  const recheck = prose`If that has changed since the last check: ${homelab`autopilot update ${service} --check`}`
+  return refuseDowngrades(downgrades, sentences(downgradeHint(service, downgrades, options), recheck))
+}
+
 function previewSteps(
   autopilot: Autopilot,
   service: ServiceSettings,
-  ignoresAge: boolean,
+  {allowsDowngrade, ignoresAge, tags, waitingTags = []}: PreviewOptions,
 ): ResultAsync<UpdatePreview, Failure> {
   const {name, update} = service
+  const recorded = autopilot.state.updates().get(name) ?? []
   const preview = {
     service: name,
     ...(update !== undefined && {strategy: update.strategy}),
     minAgeSeconds: ignoresAge ? 0 : Math.ceil(minAgeOf(update, autopilot.settings.updates) / 1000),
-    updates: autopilot.state.updates().get(name) ?? [],
+    updates: [...(allowsDowngrade ? withDowngradesAllowed(recorded) : recorded), ...waitingTags],
+    ...(tags && {tags}),
   }
   if (hasDeclaredStop(autopilot.state, name)) return okAsync({...preview, isStopped: true})
   if (!isBackedUpFirst(service)) return okAsync(needsBackup(service) ? {...preview, backupTo: false} : preview)

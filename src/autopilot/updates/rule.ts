@@ -27,9 +27,11 @@ export function skipByRule(
   const {name} = service
   // Without an alert, the service would never get another update. And a skip would resolve that alert.
   const needsAlert = isScheduled || ledger.find(serviceSubject('update', name)) !== undefined
-  if (hasReason(failed, ['would-lose-data']) && needsAlert) return err(failed)
+  const losesData = hasReason(failed, ['would-lose-data'])
+  if (losesData && needsAlert) return err(failed)
 
-  const message = `${name} was skipped: ${failed.message}`
+  // That message already says that the service is not updated.
+  const message = losesData ? failed.message : `${name} was skipped: ${failed.message}`
   if (!hasReason(failed, ['only-listed'])) recordUnchecked(state, name, failed.message, timing.now())
 
   // Skipping counts as a success, so it would resolve the alert about an update that has left the service broken.

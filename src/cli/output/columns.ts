@@ -25,6 +25,8 @@ export interface Column<Row> {
   readonly isText?: boolean
   /** A text that must be read completely: if the table is too wide, or the text suggests a command, it is printed below it. */
   readonly isFootnote?: boolean
+  /** The column whose value introduces a footnote. Default: the first. */
+  readonly labelKey?: string
   /** Makes the column optional on a terminal: the space that the others leave goes to rank 1 first, then to rank 2. */
   readonly rank?: number
   /** True if the column may be shortened, but is omitted only after all others that can be. */

@@ -47,7 +47,8 @@ export function renderTable<Row>(rows: readonly Row[], columns: readonly Column<
   const below = columns.find((column) => mayMove && column.isFootnote && (isTooWide || hasCommand(column)))
   if (below !== undefined && below !== columns[0]) {
     const others = columns.filter((column) => column !== below)
-    return renderTable(rows, others, options) + footnotes(rows, columns[0]!, below, options)
+    const label = columns.find(({key}) => key === below.labelKey) ?? columns[0]!
+    return renderTable(rows, others, options) + footnotes(rows, label, below, options)
   }
 
   const shown = fit(chooseByRank(measured, options), options)

@@ -59,7 +59,7 @@ export default class AutopilotUpgradeNodes extends AutopilotCommand {
     const {argv, flags} = await this.parse(AutopilotUpgradeNodes)
     const autopilot = await this.open()
     const context = await this.unwrap(this.clusterContext())
-    const nodes = await this.unwrap(nodeUpgradeService(autopilot, context, this.environment))
+    const nodes = await this.unwrap(nodeUpgradeService(autopilot, context, this.environment, this.usesDefaults))
     const chosen = await this.unwrap(nodes.choose(argv as string[]))
     this.unwrap(checkNoUnfinishedUpgrade(autopilot, chosen))
     const deletesSeries = await offerSeriesDeletion(this, flags, async () =>

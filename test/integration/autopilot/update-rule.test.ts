@@ -112,6 +112,20 @@ describe('updates.services: all', () => {
     expect((await run('add updates dns --strategy apt')).stderr).to.contain('add snapshot: false')
   })
 
+  it('the hints without a config file, or without services, name commands that work there', async () => {
+    expect((await run('add updates db --strategy apt', 5)).stderr).to.match(/no config file yet.*autopilot init/s)
+    expect((await run('upgrade-nodes pve2 --dry-run', 8)).stderr).to.contain('homelab proxmox backup run git')
+
+    folder.write(FILE, 'services: []\nupdates: {services: all}\n')
+    expect((await run('update --check -o table')).stderr).to.match(/nothing to check.*add compose.*guests: all/s)
+  })
+
+  it('the plan of upgrade-nodes says why a node is not checked, as update --check does', async () => {
+    configure()
+    const {stdout} = await run('upgrade-nodes pve1 --dry-run --without-backups --blocked shutdown -o table')
+    expect(stdout).to.contain(`pve1: not checked: ${(await check())('pve1')}`)
+  })
+
   it('init writes the rule, and names the VMs that it reaches and the guests that it skips', async () => {
     change(101, {ostype: 'win11'})
     const {stderr} = await run('init --yes --updates apply')

@@ -30,7 +30,7 @@ import type {PowerResult} from '../../platforms/power.js'
 import type {RoundResult} from '../../platforms/proxmox/series/rounds.js'
 import {rotationText} from '../../platforms/proxmox/series/take.js'
 import {testOutcome, type RestoreTestResult, type TestPreview} from '../../restore/restore-tests/test-restore.js'
-import {isInstallable} from '../../updates/found.js'
+import {isInstallable, skippedUpdateWarnings} from '../../updates/found.js'
 import {upgradedText, type UpgradedNode} from '../../updates/nodes/runs.js'
 import type {UpdatePreview} from '../../updates/preview.js'
 import {rolledBackText, type Rollback} from '../../updates/rollback.js'
@@ -183,9 +183,13 @@ export function updatePreviewText(preview: UpdatePreview): string {
 
   if (strategy === 'helper-script') lines.push('would download a script from the internet and run it as root')
 
-  const ready = updates.filter((update) => isInstallable(update))
+  const isWaiting = ({state}: AvailableUpdate): boolean => state === 'waiting' && minAgeSeconds > 0
+  const ready = updates.filter((update) => isInstallable(update) || (update.state === 'waiting' && !isWaiting(update)))
   if (ready.length > 0) lines.push(`the last update check found ${updatesText(ready)}`)
-  return [...lines, ...waitingLines(updates.filter(({state}) => state === 'waiting'))].join('\n  ')
+
+  const downgrades = skippedUpdateWarnings(updates.filter(({state}) => state === 'downgrade'))
+  const leftOut = downgrades.map((text) => `would leave out: ${text}`)
+  return [...lines, ...leftOut, ...waitingLines(updates.filter(isWaiting))].join('\n  ')
 }
 
 /** Lists the updates that are still too new to install, grouped into lines such as `waiting until TIME: UPDATES`. */

@@ -1,5 +1,7 @@
 import type {View} from '../../../cli/output/format.js'
 import {asTime} from '../../../cli/output/human.js'
+import {TAG_LEVELS} from '../../../domain/image/newer-tags.js'
+import {homelab, prose, type Prose} from '../../../domain/text/advice.js'
 import type {AvailableUpdate} from '../../core/settings/update.js'
 import {detailsText, type UpdateSummary} from '../../updates/overview.js'
 
@@ -22,6 +24,16 @@ export function checkRows(
   if (reason !== undefined && !isExplained) rows.push({...owner, name, state: 'not checked', reason})
   if (needsReboot) rows.push({...owner, name, state: 'reboot needed'})
   return rows
+}
+
+/** Suggests the smallest step for the first service that has a newer tag. */
+export function newerTagsHint(rows: readonly UpdateCheckRow[]): Prose | undefined {
+  for (const {newerTags, service} of rows) {
+    const level = TAG_LEVELS.find((candidate) => newerTags?.[candidate] !== undefined)
+    if (level) return prose`to move to a newer tag: ${homelab`autopilot update ${service} --newer ${level}`}`
+  }
+
+  return undefined
 }
 
 /** Returns the table with one line for each node and service. */
@@ -61,7 +73,7 @@ export function detailView(rows: readonly UpdateCheckRow[]): View<UpdateCheckRow
         default: rows.some(({waitingUntil}) => waitingUntil !== undefined),
         format: asTime,
       },
-      {key: 'reason', default: rows.some(({reason}) => reason !== undefined), isText: true},
+      {key: 'reason', default: rows.some(({reason}) => reason !== undefined), isFootnote: true, labelKey: 'name'},
     ],
     nameKey: 'service',
   }

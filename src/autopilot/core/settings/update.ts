@@ -271,11 +271,14 @@ export interface SavedFiles {
   /** The SSH address of the archive's host. Absent for this machine. */
   readonly host?: string
   readonly files: number
+  /** The first few of them, as `CONTAINER:PATH`. */
+  readonly examples?: readonly string[]
 }
 
-export function savedFilesText({files, host, path}: SavedFiles): string {
+export function savedFilesText({examples = [], files, host, path}: SavedFiles): string {
   const where = host === undefined ? path : `${path} on ${host}`
-  return `saved ${counted(files, 'file')} from outside the mounts for ${SAVED_FILES_DAYS} days in ${where}`
+  const named = examples.length === 0 ? '' : ` (${examples.join(', ')}${files > examples.length ? ', …' : ''})`
+  return `saved ${counted(files, 'file')} that the new containers lack${named} for ${SAVED_FILES_DAYS} days in ${where}`
 }
 
 /** Lists and installs the updates of one service. */
@@ -369,10 +372,13 @@ const MAX_NAMED = 10
 
 /** Returns a summary such as `3 updates: libc6, openssl, …`. */
 export function updatesText(updates: readonly AvailableUpdate[]): string {
-  const names = updates
-    .slice(0, MAX_NAMED)
-    .map(({available, name}) => (available === undefined ? name : `${name} ${available}`))
+  const names = updates.slice(0, MAX_NAMED).map((update) => updateLabel(update))
   return `${counted(updates.length, 'update')}: ${names.join(', ')}${updates.length > MAX_NAMED ? ', …' : ''}`
+}
+
+/** Returns the name with the new version, unless that is the tag of an image. */
+export function updateLabel({available, name}: AvailableUpdate): string {
+  return !available || name.endsWith(`:${available}`) ? name : `${name} ${available}`
 }
 
 /** The start of the name under which Docker keeps the images from before an update. */

@@ -27,6 +27,7 @@ import {DrainService, type DrainSettings} from '../../../services/migration/drai
 import {heldBySeries} from '../../../services/migration/held-by-series.js'
 import {MaintenanceMode} from '../../../services/migration/maintenance.js'
 import {ReturnService} from '../../../services/migration/return.js'
+import {PackageListService} from '../../../services/node/package-lists.js'
 import {Service} from '../../../services/service.js'
 import {asRoot, type GuestAccess} from '../../core/programs/guest-programs.js'
 import type {Applied, AvailableUpdate} from '../../core/settings/update.js'
@@ -49,6 +50,8 @@ interface NodeUpgradeSettings extends GuestAccess {
   /** Number of guests to move at the same time. */
   readonly parallel: number
   readonly maxBackupAgeSeconds: number
+  /** True if the autopilot has no config file, and so cannot make backups. */
+  readonly lacksConfigFile?: boolean
   /**
    * IDs of backups that are damaged or much smaller than earlier ones. They are ignored when checking that each guest
    * has a recent backup.
@@ -68,6 +71,8 @@ interface NodeUpgradeSettings extends GuestAccess {
 export interface NodeUpgradePlan extends Pick<DrainPlan, 'byHa' | 'moves' | 'shutdowns'> {
   readonly node: string
   readonly updates: readonly AvailableUpdate[]
+  /** Why the updates are unknown. */
+  readonly notChecked?: string
   /** The Proxmox tasks that are running and must finish before the upgrade. */
   readonly tasks: readonly string[]
   /** Set for a single node: the guests that its reboot would shut down, or none without a reboot. */
@@ -123,7 +128,7 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
     const activity = await this.activity(node, !rules.withoutBackups)
     if (activity.isErr()) return err(activity.error)
 
-    const backupFailure = missingBackupFailure(node, activity.value.unsaved)
+    const backupFailure = missingBackupFailure(node, activity.value.unsaved, this.settings.lacksConfigFile)
     if (backupFailure !== undefined) return err(backupFailure)
 
     const isSimulated = isDryRun && this.pve.simulatesHosts
@@ -139,10 +144,12 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
 
     const updates = isSimulated ? ok([]) : await this.available(node, true)
     if (updates.isErr()) return err(updates.error)
+
+    const found = {updates: updates.value, ...(isSimulated && {notChecked: await this.whySimulatedIsUnchecked(node)})}
     if (isSingle) {
       const {guests, tasks} = activity.value
       const restarts = rules.reboot ? guests : []
-      return ok({node, byHa: [], moves: [], shutdowns: [], restarts, tasks, updates: updates.value})
+      return ok({node, byHa: [], moves: [], shutdowns: [], restarts, tasks, ...found})
     }
 
     const drain = await this.drainPlan(node, rules)
@@ -159,7 +166,7 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
             moves,
             shutdowns,
             tasks: activity.value.tasks,
-            updates: updates.value,
+            ...found,
             ...(warnings.length > 0 && {warnings: awayWarnings(node, warnings)}),
           })
         : fail(
@@ -170,6 +177,10 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
             },
           ),
     )
+  }
+
+  private async whySimulatedIsUnchecked(node: string): Promise<string> {
+    return (await this.pve.service(PackageListService).whyIncomplete(node)) ?? 'the simulator cannot run apt'
   }
 
   /** Reads a node's boot ID and reboot status over SSH, and checks that the connection reaches the right node. */

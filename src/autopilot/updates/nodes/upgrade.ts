@@ -200,11 +200,16 @@ export function selfRisk(
   return failure('refused', `homelab runs on ${node}, and would stop when ${node} restarts`, {hint})
 }
 
-export function missingBackupFailure(node: string, unsaved: readonly string[] = []): Failure | undefined {
+export function missingBackupFailure(
+  node: string,
+  unsaved: readonly string[] = [],
+  lacksConfigFile = false,
+): Failure | undefined {
+  const backUp = lacksConfigFile ? homelab`proxmox backup run ${unsaved}` : homelab`autopilot backup run`
   return unsaved.length === 0
     ? undefined
     : failure('refused', `guests on ${node} have no recent backup: ${unsaved.join(', ')}`, {
-        hint: prose`Back them up first (${homelab`autopilot backup run`}), or use --without-backups`,
+        hint: prose`Back them up first (${backUp}), or use --without-backups`,
       })
 }
 

@@ -38,6 +38,8 @@ interface TagRequest {
   readonly ignoresAge?: boolean
   /** The schedule uses the day's list of tags, and leaves out those that have failed. */
   readonly isScheduled?: boolean
+  /** False to use the day's list of tags. Default: true, except for the schedule. */
+  readonly isFresh?: boolean
 }
 
 type FoundTags = Omit<ChosenTags, 'plan'> & TagSearch
@@ -61,8 +63,17 @@ export function searchRequestedTags(
 
     yield* await checkNoUnfinishedTags(autopilot.state, service.name, updater.tags)
     const search = yield* await searchTags(autopilot, service, updater, updater.tags, request)
-    const [obstacle] = search.obstacles
-    return search.plan === undefined && obstacle !== undefined ? err(obstacle) : ok(search)
+    // Waiting is pointless if the tag would be refused afterwards.
+    const withoutAge = {...request, ignoresAge: true, isFresh: false}
+    const later =
+      search.waiting.length === 0
+        ? search
+        : yield* await searchTags(autopilot, service, updater, updater.tags, withoutAge)
+    const [obstacle] = later.obstacles
+    if (later.plan === undefined && obstacle !== undefined) return err(obstacle)
+
+    const obstacles = new Map([...search.obstacles, ...later.obstacles].map((failed) => [failed.message, failed]))
+    return ok({...search, obstacles: [...obstacles.values()]})
   })
 }
 
@@ -115,7 +126,7 @@ async function searchTags(
   service: ServiceSettings,
   updater: Updater,
   editor: TagEditor,
-  {ignoresAge = false, isScheduled = false, level}: TagRequest,
+  {ignoresAge = false, isScheduled = false, isFresh = !isScheduled, level}: TagRequest,
 ): Promise<Result<FoundTags, Failure>> {
   const {settings, state, timing} = autopilot
   const minAgeMs = ignoresAge ? 0 : minAgeOf(service.update, settings.updates)
@@ -142,7 +153,7 @@ async function searchTags(
 
   const search = await editor.search((image) =>
     checkSameRegistry(service, versionedReference(image))
-      .asyncAndThen(() => findNewerTags(autopilot, image, {isFresh: !isScheduled, updater}))
+      .asyncAndThen(() => findNewerTags(autopilot, image, {isFresh, updater}))
       .map(({offered}) => readyTags(image, offersUpTo(level, offered)))
       .mapErr((failed) => ({...failed, message: `cannot look for newer tags of ${image}: ${failed.message}`})),
   )

@@ -107,6 +107,11 @@ describe('the rule for updates', () => {
       expect(alerts.map((text) => text.split('\n')[0])).to.deep.equal(['update_failed shop: it would lose photos'])
     })
 
+    it('the refusal of an update that would lose data is not introduced a second time', async () => {
+      await updateWith(failure('refused', 'cannot update shop', {details: {reason: 'would-lose-data'}}))
+      expect(lab.autopilot.state.lastStep('shop', 'update')?.result?.warnings).to.deep.equal(['cannot update shop'])
+    })
+
     it('a failed pull still fails the update of a project under the rule', async () => {
       await updateWith(failure('task-failed', 'cannot pull'))
       expect(lab.autopilot.state.lastStep('shop', 'update')?.outcome).to.equal('failed')

@@ -9,8 +9,9 @@ import type {LeftOut} from '../../files/kind.js'
 import {readApplication, type Application} from '../application.js'
 import type {Container} from '../compose/types.js'
 import type {ImageSource} from '../image-identity.js'
-import {findLayerData, mountingSteps} from '../layer/data.js'
+import {findLayerData} from '../layer/data.js'
 import type {LayerData} from '../layer/files.js'
+import {mountingSteps} from '../layer/mounting-steps.js'
 import type {Docker} from './definitions.js'
 
 /**
@@ -92,12 +93,14 @@ function whyUnavailable(
 }
 
 /** One component for each mount that the container lacks, because an application may have a database for each user. */
-function layerComponents({name, service}: Container, found: readonly LayerData[], host?: RemoteHost): Component[] {
+function layerComponents(container: Container, found: readonly LayerData[], host?: RemoteHost): Component[] {
+  const {name, service} = container
+  const remedy = mountingSteps(container, found, host)
   return [...Map.groupBy(found, ({mountPoint}) => mountPoint)].map(([mountPoint, [first]]) => ({
     name: `${service ?? name}:${mountPoint}`,
     containerPath: mountPoint,
     leftOut: `the container keeps ${first!.title} outside its mounts`,
-    remedy: mountingSteps(name, mountPoint, host),
+    remedy,
     mayBeEmpty: true,
   }))
 }

@@ -25,6 +25,7 @@ import writeArchive from './write-archive.sh'
 
 const FOLDER = shellScript([archiveFolder], {REPLACED_FILES})
 const WRITE = shellScript([writeArchive])
+const MAX_EXAMPLES = 3
 
 export interface AddedFiles {
   readonly container: Container
@@ -63,12 +64,19 @@ export function saveFiles(
     child.stdin.end(Buffer.alloc(2 * BLOCK))
 
     const failed = failureOfProgram(program, await ended) ?? (copied.isErr() ? copied.error : undefined)
-    if (failed === undefined) return ok({path, files: copied.unwrapOr(0), ...(host && {host: host.destination})})
+    if (failed === undefined) {
+      return ok({path, files: copied.unwrapOr(0), examples: examplesOf(all), ...(host && {host: host.destination})})
+    }
 
     const removed = await programs.uninterruptible().run({command: 'rm', args: ['-f', '--', path], host})
     ignoreFailure(removed, 'the incomplete archive expires like the others')
     return err(failed)
   })
+}
+
+function examplesOf(all: readonly AddedFiles[]): string[] {
+  const names = all.flatMap(({added, container}) => added.map(({path}) => `${container.name}:${path}`))
+  return names.sort().slice(0, MAX_EXAMPLES)
 }
 
 /** A container that mounts `/` or Docker's own folder, as monitoring does, can read all layers anyway. */

@@ -4,10 +4,7 @@ import {posix} from 'node:path'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
 import type {Failure} from '../../../../domain/failure.js'
-import {prose, type Prose} from '../../../../domain/text/advice.js'
 import {isWithin} from '../../../core/programs/paths.js'
-import type {RemoteHost} from '../../../core/programs/remote-host.js'
-import {runOnHost} from '../../../core/programs/sudo.js'
 import {findStores} from '../../../core/stores.js'
 import {titleOf} from '../../databases/list.js'
 import {databasesAmong} from '../../databases/listed.js'
@@ -107,15 +104,6 @@ export function dataAmong(files: readonly Pick<ContainerFile, 'head' | 'path' | 
     return {path, title: titleOf({engine, name: path, path}), mountPoint}
   })
   return [...databases, ...stores].sort((a, b) => (a.path < b.path ? -1 : 1))
-}
-
-/** Says how to move the data at `mountPoint` out of a container, and into a mount. */
-export function mountingSteps(container: string, mountPoint: string, host: RemoteHost | undefined): Prose {
-  // `docker cp` itself gives the files to its caller, even with --archive. `mkdir` refuses a folder that is in use.
-  const folder = `${container}-data`
-  const source = `${container}:${mountPoint}`
-  const copy = runOnHost(host)`mkdir ${folder} && docker cp ${source} - | tar -x --numeric-owner -C ${folder}`
-  return prose`Stop the container. In the folder of the application, copy the data as root: ${copy}. Then add the mount ./${folder}/${posix.basename(mountPoint)}:${mountPoint}, and recreate the container`
 }
 
 /** Leaves out the files of the image that only got another owner, as many images arrange at each start. */

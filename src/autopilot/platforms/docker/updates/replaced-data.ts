@@ -9,8 +9,9 @@ import type {Docker} from '../backup/definitions.js'
 import type {ComposeService, Container} from '../compose/types.js'
 import {isOversized} from '../layer/added-files.js'
 import {saveFiles, type AddedFiles} from '../layer/archive.js'
-import {mountingSteps, readLayer} from '../layer/data.js'
+import {readLayer} from '../layer/data.js'
 import type {LayerData} from '../layer/files.js'
+import {mountingSteps} from '../layer/mounting-steps.js'
 import {withUsers} from '../power/providers.js'
 import {hostContainers} from '../power/stop-start.js'
 import {findStrandedVolumes, type StrandedVolume} from './volumes.js'
@@ -125,12 +126,11 @@ function layerText(name: string, found: readonly LayerData[]): string {
   return `the container ${name} keeps ${listed(found.map(({title}) => title))} outside its mounts`
 }
 
-function layerLoss({name}: Container, found: readonly LayerData[], {host}: Docker): Omit<DataLoss, 'name'> {
+function layerLoss(container: Container, found: readonly LayerData[], {host}: Docker): Omit<DataLoss, 'name'> {
   const mountPoints = found.map(({mountPoint}) => mountPoint)
-  const [first = ''] = mountPoints
   return {
-    problem: `${layerText(name, found)}, and needs a mount at ${listed(mountPoints)}`,
-    hint: prose`${mountingSteps(name, first, host)}. If the data may be lost, add ${first} to not_backed_up of the service`,
+    problem: `${layerText(container.name, found)}, and needs a mount at ${listed(mountPoints)}`,
+    hint: prose`${mountingSteps(container, found, host)}. If the data may be lost, add ${listed(mountPoints)} to not_backed_up of the service`,
   }
 }
 

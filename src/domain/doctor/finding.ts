@@ -14,7 +14,7 @@ type DoctorCode =
   | 'firewall-off'
   | `guest-${'disk-full' | 'frozen'}`
   | `ha-${'disarmed' | 'failed' | 'local-disk' | 'maintenance' | 'waiting'}`
-  | `node-${'outdated' | 'silent' | 'stalled'}`
+  | `node-${'outdated' | 'silent' | 'stalled' | 'unsupported'}`
   | 'permissions-missing'
   | `pool-${'data-errors' | 'degraded' | 'device-errors' | 'device-failed' | 'failed' | 'full' | 'metadata-full' | 'nearly-full'}`
   | `quorum-${'at-risk' | 'device-offline' | 'lost'}`

@@ -225,7 +225,6 @@ export function versionFindings(nodes: readonly Pick<NodeDetails, 'node' | 'vers
   const newest = [...known].sort((a, b) => naturalOrder(b.version, a.version))[0]
   if (newest === undefined) return []
 
-  const majorOf = (version: string) => Number(version.split('.', 1)[0])
   return known
     .filter(({version}) => version !== newest.version)
     .map(({node, version}) => {
@@ -237,12 +236,47 @@ export function versionFindings(nodes: readonly Pick<NodeDetails, 'node' | 'vers
         message: `older than ${newest.node}: Proxmox VE ${version}, not ${newest.version}`,
         evidence: 'guests may fail to migrate to it',
         // The next major version has a checklist, and is not installed by an upgrade.
-        fix: onNode(
-          major < majorOf(newest.version) ? `pve${major}to${major + 1} --full` : 'apt update && apt full-upgrade',
-          node,
-        ),
+        fix: onNode(major < majorOf(newest.version) ? checklistOf(major) : 'apt update && apt full-upgrade', node),
       }
     })
+}
+
+/**
+ * The months in which the support of major releases has ended, from the FAQ of the Proxmox VE manual. A release is added
+ * once its month has passed, so no clock decides this.
+ */
+const END_OF_SUPPORT: ReadonlyMap<number, string> = new Map([
+  [6, 'September 2022'],
+  [7, 'July 2024'],
+  [8, 'August 2026'],
+])
+
+/** Nodes with a release that gets no more security updates. */
+export function supportFindings(nodes: readonly Pick<NodeDetails, 'node' | 'version'>[], onNode: OnNode): Diagnosis[] {
+  return nodes.flatMap(({node, version = ''}): Diagnosis[] => {
+    const major = majorOf(version)
+    const end = END_OF_SUPPORT.get(major)
+    if (end === undefined) return []
+    return [
+      {
+        code: 'node-unsupported',
+        severity: 'warning',
+        subject: node,
+        message: `Proxmox VE ${major} gets no more security updates`,
+        evidence: `its support ended in ${end}; its checklist prepares the upgrade to ${major + 1}`,
+        fix: onNode(checklistOf(major), node),
+      },
+    ]
+  })
+}
+
+function majorOf(version: string): number {
+  return Number(version.split('.', 1)[0])
+}
+
+/** The program of Proxmox VE that checks a node for the next major release. */
+function checklistOf(major: number): string {
+  return `pve${major}to${major + 1} --full`
 }
 
 interface NodeSources {

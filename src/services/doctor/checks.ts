@@ -15,6 +15,7 @@ import {
   seesGuests,
   seesStorages,
   serviceFindings,
+  supportFindings,
   updateFindings,
   versionFindings,
 } from '../../domain/doctor/node-rules.js'
@@ -173,7 +174,10 @@ export const CHECKS = {
 
   versions: (facts) =>
     ResultAsync.combine([facts.nodes(), facts.onNode()] as const).map(([nodes, onNode]) =>
-      evaluateResults('versions', nodes, (details) => versionFindings(details, onNode)),
+      evaluateResults('versions', nodes, (details) => [
+        ...versionFindings(details, onNode),
+        ...supportFindings(details, onNode),
+      ]),
     ),
 
   updates: (facts) => {

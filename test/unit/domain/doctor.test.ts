@@ -19,6 +19,7 @@ import {
   quorumFindings,
   seesVolumes,
   serviceFindings,
+  supportFindings,
   updateFindings,
   versionFindings,
 } from '../../../src/domain/doctor/node-rules.js'
@@ -185,6 +186,16 @@ describe('doctor: nodes', () => {
     expect(versions('8.4.1', '8.4.1')).to.deep.equal([])
     expect(versions('8.4.9', '8.4.14')).to.deep.equal(['pve1$ apt update && apt full-upgrade'])
     expect(versions('9.0.3', '8.4.14')).to.deep.equal(['pve2$ pve8to9 --full'])
+  })
+
+  it('doctor warns about a release without security updates, and names its checklist', () => {
+    const nodes = ['7.4-18', '8.4.14', '9.0.3', '10.0.1'].map((version, index) => ({node: `pve${index + 1}`, version}))
+    expect(
+      supportFindings([...nodes, {node: 'pve5'}], onNode).map(({fix, message}) => [message, plain(fix)]),
+    ).to.deep.equal([
+      ['Proxmox VE 7 gets no more security updates', 'pve1$ pve7to8 --full'],
+      ['Proxmox VE 8 gets no more security updates', 'pve2$ pve8to9 --full'],
+    ])
   })
 
   it('doctor reports stopped node services', () => {

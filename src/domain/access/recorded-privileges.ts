@@ -288,6 +288,8 @@ proxmox storage add zfspool: ?
 proxmox storage content: /storage Datastore.Audit, /vms VM.Audit, /vms VM.Config.Disk
 proxmox storage delete --force --yes: /storage Datastore.Allocate, /storage Datastore.Audit
 proxmox storage disable: /storage Datastore.Allocate, /storage Datastore.Audit
+proxmox storage drain --exclude --node --to --yes: /storage Datastore.AllocateSpace, /vms VM.Audit, /vms VM.Config.Disk
+proxmox storage drain --node --shutdown --to --yes: /storage Datastore.AllocateSpace, /vms VM.Audit, /vms VM.Config.Disk, /vms VM.PowerMgmt
 proxmox storage enable: /storage Datastore.Allocate, /storage Datastore.Audit
 proxmox storage list: /storage Datastore.Audit
 proxmox storage remove --force: / Sys.Audit, /storage Datastore.Allocate, /storage Datastore.Audit

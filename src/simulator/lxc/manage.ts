@@ -204,6 +204,7 @@ export async function moveVolume(call: Call): Promise<string> {
     const guest = loadGuest(world, 'lxc', node, vmid)
     checkLock(guest)
     if (guest.run) die('cannot move volumes of a running container')
+    if (isAtLeast(world.release, '9.3')) checkProtection(guest, 'cannot move volumes of a protected container')
     if (/^unused\d+$/.test(key)) {
       die(`cannot move volume '${key}', only configured volumes can be moved to another storage`)
     }

@@ -20,6 +20,7 @@ const SCENARIOS: Readonly<Record<string, readonly string[]>> = {
   'snapshot delete git clean --if-exists --yes': ['snapshot create git clean'],
   'vm migrate git --to pve1 --yes': [],
   'node drain pve2 --parallel 1 --yes': [],
+  'storage drain local-lvm --to nas --node pve1 --exclude db --exclude 9001 --shutdown --yes': [],
   'job set mine --add proxy --schedule 03:30': ['job create git --id mine --schedule 02:00 --storage nas'],
 }
 

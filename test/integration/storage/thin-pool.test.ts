@@ -46,6 +46,10 @@ const ROUTES: readonly Route[] = [
   {line: 'vm config set db scsi5=thin:0,import-from=thin:vm-500-disk-0'},
   {line: 'vm disk move shop scsi0 local-lvm --overcommit', pool: {storage: 'local-lvm'}},
   {line: 'lxc disk move files rootfs local-lvm --overcommit', pool: {storage: 'local-lvm'}},
+  {
+    line: 'storage drain thin --to local-lvm --node pve1 --exclude files --overcommit --yes',
+    pool: {storage: 'local-lvm'},
+  },
   {line: 'vm migrate shop --to pve2 --overcommit', pool: {node: 'pve2'}},
   {line: 'vm migrate shop --to pve2 --with-local-disks --overcommit', given: 'vm start shop', pool: {node: 'pve2'}},
   {line: 'lxc migrate files --to pve2 --overcommit', pool: {node: 'pve2'}},

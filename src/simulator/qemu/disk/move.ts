@@ -150,6 +150,8 @@ async function copyTo(
   const bwlimit = call.number('bwlimit') ?? 0
   let copy: VolumeRecord | undefined
   try {
+    if (isRunning && key === 'tpmstate0') die('cannot move TPM state while VM is running')
+
     task.log(`create full clone of drive ${key} (${drive.file})`)
     copy = allocateVolume(world, {
       storage,

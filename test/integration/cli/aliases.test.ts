@@ -131,7 +131,7 @@ const MEANT: Readonly<Record<string, string>> = {
   'node upgrade pve1': 'proxmox node updates pve1, or: homelab autopilot upgrade-nodes',
   update: 'autopilot update, or: homelab proxmox node updates NODE, or: homelab autopilot upgrade-nodes',
   upgrade: 'proxmox node updates NODE, or: homelab autopilot upgrade-nodes',
-  'drain pve1': 'proxmox node drain NODE',
+  'drain pve1': 'proxmox node drain NODE, or: homelab proxmox storage drain STORAGE',
   'node undrain pve1': 'proxmox node return NODE',
   'cordon pve1': 'proxmox node drain NODE',
   'node maintenance pve1': 'proxmox node maintenance on NODE',

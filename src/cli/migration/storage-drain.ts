@@ -16,7 +16,7 @@ export async function storageDrainService(command: BaseCommand, storage: string)
   return new StorageDrainService(await command.pve(), new StoppedGuestFiles(command.environment, context, storage))
 }
 
-export function planText(plan: StorageDrainPlan): string {
+export function storageDrainText(plan: StorageDrainPlan): string {
   const {blocked, moves, restarts, storage, to} = plan
   return [
     ...section(`To move to ${to} (${amountText(moves)}):`, moves, (move) => `: ${moveText(move)}`),
@@ -29,7 +29,7 @@ export function planText(plan: StorageDrainPlan): string {
   ].join('\n')
 }
 
-export function doneText(drained: DrainedStorage): string {
+export function drainedStorageText(drained: DrainedStorage): string {
   const {moved, notDeleted, restarted, staying, storage, to} = drained
   const left = notDeleted.map((volume) => ({volume, reason: 'the old volume of a moved disk'}))
   return [

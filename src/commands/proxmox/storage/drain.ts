@@ -2,7 +2,7 @@ import {Args, Flags} from '@oclif/core'
 import {BaseCommand} from '../../../cli/base-command.js'
 import {runChange} from '../../../cli/change.js'
 import {alwaysWaitFlags, confirmFlags, dryRunFlag, durationFlag, textFlag, textsFlag} from '../../../cli/flags.js'
-import {doneText, planText, storageDrainService} from '../../../cli/migration/storage-drain.js'
+import {drainedStorageText, storageDrainText, storageDrainService} from '../../../cli/migration/storage-drain.js'
 import {overcommitFlag} from '../../../cli/placement-flags.js'
 import {isCloudInitVolume} from '../../../domain/device/disks.js'
 import {EXIT_CODES} from '../../../domain/failure.js'
@@ -54,13 +54,13 @@ export default class StorageDrain extends BaseCommand {
     const plan = await this.unwrap(drains.plan(request, flags['dry-run'] ? undefined : this.waitOptions(flags)))
     if (!plan.preview.possible) {
       if (flags['dry-run']) this.endWith(EXIT_CODES.refused)
-      else this.note(planText(plan.preview))
+      else this.note(storageDrainText(plan.preview))
     }
 
     return runChange(this, plan, flags, {
       progress: `drain ${storage}`,
-      planned: planText,
-      done: doneText,
+      planned: storageDrainText,
+      done: drainedStorageText,
       question: `Move the disks from "${storage}" to "${to}", and delete the old volumes?`,
       check: () => homelab`proxmox storage content ${storage} ${node === undefined ? [] : ['--node', node]}`,
       // A running VM keeps its old cloud-init drive open, and Proxmox VE writes a new one at each start.

@@ -3,6 +3,7 @@ import type {Sighting} from '../../../../src/autopilot/core/settings/update.js'
 import {ageImages} from '../../../../src/autopilot/platforms/docker/updates/image-age.js'
 import {applyMinAgeToEach} from '../../../../src/autopilot/updates/age.js'
 import {readPackages} from '../../../../src/autopilot/updates/package-report.js'
+import {VERSION_LABEL} from '../../../../src/domain/image/downgrade.js'
 import {expectOk} from '../../../helpers/result.js'
 
 const RULE = {now: 0, minAgeMs: 3, securityMinAgeMs: 0, sightings: []}
@@ -59,7 +60,8 @@ describe('the minimum age of images', () => {
       newest: name + newest,
     }))
     const ids = [...changed.flatMap(({newest, old}) => [newest, old]), ...sightings.map(({version}) => version)]
-    const aged = ageImages(changed, new Map(ids.map((id) => [id, id.slice(-1)])), {...RULE, now, sightings})
+    const builds = new Map(ids.map((id) => [id, {labels: {[VERSION_LABEL]: id.slice(-1)}}]))
+    const aged = ageImages(changed, builds, {...RULE, now, sightings})
     sightings = aged.sightings
     return aged.updates.flatMap(({imageId = '', state}) => (state ? [] : imageId))
   }

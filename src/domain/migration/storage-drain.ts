@@ -21,7 +21,7 @@ export interface UnreadGuest {
   readonly reason: string
 }
 
-export interface StoredVolume {
+interface StoredVolume {
   readonly volume: string
   /** `images`, `rootdir`, `iso`, `backup`, … */
   readonly content: string
@@ -58,13 +58,13 @@ export interface DiskMove extends GuestOnNode {
 }
 
 /** A disk that cannot move. A guest that could not be read has no `key`. */
-export interface BlockedDisk extends GuestOnNode {
+interface BlockedDisk extends GuestOnNode {
   readonly key?: string
   readonly volume?: string
   readonly reason: string
 }
 
-export interface StayingVolume {
+interface StayingVolume {
   readonly volume: string
   readonly sizeBytes?: number
   readonly reason: string

@@ -53,6 +53,7 @@ function badAddresses(value: unknown, path: readonly PropertyKey[]): Violation[]
   if (!('smtp_host' in fields)) {
     return Object.entries(fields).flatMap(([key, inner]) => badAddresses(inner, [...path, key]))
   }
+
   return ['from', 'to'].flatMap((key) =>
     [fields[key] ?? []]
       .flat()

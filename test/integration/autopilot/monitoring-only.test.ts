@@ -44,7 +44,10 @@ describe('the config file of monitoring', () => {
 
   it('validate names the entries of a maintenance window that match neither a service nor a node', async () => {
     const maintenance = [{schedule: '03:00', duration: '1h', services: ['pve3', 'node pve2', 'pve9']}]
-    fs.writeFileSync(file(), JSON.stringify({services: [{name: 'git', type: 'vm', backup: false}], monitoring: {uplink: [], maintenance}}))
+    fs.writeFileSync(
+      file(),
+      JSON.stringify({services: [{name: 'git', type: 'vm', backup: false}], monitoring: {uplink: [], maintenance}}),
+    )
     const {stderr} = await run('validate --online')
     expect(stderr.match(/(?<=maintenance names ")[^"]+/g)).to.deep.equal(['pve9'])
   })

@@ -80,7 +80,7 @@ describe('file restorer', () => {
       ...remote,
     }
     const env = remote ? {...process.env, PATH: pathWithLocalSsh(path.join(home, 'bin'))} : process.env
-    const catalog = {history: () => undefined, openFindings: () => [], replicas: () => []}
+    const catalog = {comparisonHolds: () => [], history: () => undefined, openFindings: () => [], replicas: () => []}
     const autopilot = new StubAutopilot({catalog, programs: new Programs(env), state: {readValue: () => undefined}})
     const restorer = fileRestorer(service, {paths: async () => ok([photos]), ...files}, autopilot)
     const request = {

@@ -30,13 +30,6 @@ interface NodeUsage extends Omit<ClusterNode, 'haState' | 'node' | 'status'> {
 
 /** Status and votes of single nodes: `/nodes/{node}/…`. */
 export class NodeRepository extends Repository {
-  /** How long a node waits after its boot before it starts guests, in seconds. `GET /nodes/{node}/config` */
-  startDelay(node: string): ResultAsync<number, Failure> {
-    return requestRecord(`read the options of node ${node}`, () => this.api.nodes.$(node).config.$get()).map(
-      (options) => asNumber(options['startall-onboot-delay']) ?? 0,
-    )
-  }
-
   /** Omits CPU usage and I/O wait: each server process measures them since its own last call, and first answers 0. */
   details(node: string): ResultAsync<NodeDetails, Failure> {
     return this.read(node).map((row) => detailsFrom(node, row))
@@ -175,11 +168,19 @@ export class NodePowerRepository extends Repository {
     return requestChange(`${command} node ${node}`, () => this.api.nodes.$(node).status.$post({command}))
   }
 
-  /** Undefined if the node's options have no MAC address for Wake-on-LAN. `GET /nodes/{node}/config` (needs Sys.Audit on `/`) */
+  /** Undefined if the node's options have no MAC address for Wake-on-LAN. */
   wakeTarget(node: string): ResultAsync<WakeTarget | undefined, Failure> {
-    return requestRecord(`read the options of node ${node}`, () => this.api.nodes.$(node).config.$get()).map(
-      (options) => parseWakeTarget(asPropertyString(options['wakeonlan']) ?? ''),
-    )
+    return this.options(node).map((options) => parseWakeTarget(asPropertyString(options['wakeonlan']) ?? ''))
+  }
+
+  /** How long a node waits after its boot before it starts guests, in seconds. */
+  startDelay(node: string): ResultAsync<number, Failure> {
+    return this.options(node).map((options) => asNumber(options['startall-onboot-delay']) ?? 0)
+  }
+
+  /** `GET /nodes/{node}/config` (needs Sys.Audit on `/`) */
+  private options(node: string) {
+    return requestRecord(`read the options of node ${node}`, () => this.api.nodes.$(node).config.$get())
   }
 
   /** Sends a Wake-on-LAN packet and returns the MAC address. `POST /nodes/{node}/wakeonlan` (needs Sys.PowerMgmt) */

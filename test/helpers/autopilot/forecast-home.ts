@@ -14,6 +14,7 @@ import {parseIgnoreRule} from '../../../src/domain/audit/ignore.js'
 import {fail} from '../../../src/domain/failure.js'
 import type {Guest} from '../../../src/domain/guest.js'
 import type {StorageDefinition, StorageOptions} from '../../../src/domain/storage/definition.js'
+import {GuestRepository} from '../../../src/repositories/guest/guests.js'
 import {BackupAuditService} from '../../../src/services/audit/audit.js'
 import {StubPve} from '../proxmox/stub-pve.js'
 import {expectOk} from '../result.js'
@@ -162,7 +163,12 @@ export function autopilotOf(home: Home, database: Database): StubAutopilot {
     drivers: EmptyDrivers,
     programs: {run},
     testRecord: {list: () => tests},
-    connect: async () => ok(new StubPve().with(BackupAuditService, {collect: () => okAsync(facts)})),
+    connect: async () =>
+      ok(
+        new StubPve()
+          .with(BackupAuditService, {collect: () => okAsync(facts)})
+          .with(GuestRepository, {config: () => okAsync({})}),
+      ),
     auditIgnore: async () => (home.ignore ?? []).map((text) => expectOk(parseIgnoreRule(text))),
     addressesOf: async (name: string) => (home.dns?.[name] === undefined ? [] : [home.dns[name]]),
   })

@@ -18,7 +18,7 @@ import {counted, trimmedLines} from '../../../domain/text/lines.js'
 import {naturalOrder} from '../../../domain/text/natural-order.js'
 import {ClusterInfoRepository} from '../../../repositories/cluster/cluster.js'
 import {NodeInfoRepository} from '../../../repositories/node/info.js'
-import {NodeRepository} from '../../../repositories/node/nodes.js'
+import {NodePowerRepository, NodeRepository} from '../../../repositories/node/nodes.js'
 import type {Pve} from '../../../repositories/pve.js'
 import {NodeStorageRepository} from '../../../repositories/storage/node-storages.js'
 import {BackupAuditService} from '../../../services/audit/audit.js'
@@ -219,7 +219,8 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
     return this.taskList.list(node, {type: 'startall', limit: 1}).map(async ([task]) => ({
       ...defined({upid: task?.upid}),
       isRunning: task?.state === 'running',
-      delayMs: (await this.nodes.startDelay(node).unwrapOr(MAX_START_DELAY_SECONDS)) * 1000,
+      delayMs:
+        (await this.pve.repository(NodePowerRepository).startDelay(node).unwrapOr(MAX_START_DELAY_SECONDS)) * 1000,
     }))
   }
 

@@ -36,7 +36,7 @@ const ROUNDS: Readonly<Record<string, Round>> = {
 const UNWITNESSED = [
   // These use only the config, the state, the stored backups, or other types of service.
   'ack, add alert, add check, add copy, add folder, add updates, backup adopt, backup copy, backup files, backup list',
-  'add snapshots, backup delete, backup forget, backup rm',
+  'add snapshots, backup delete, backup forget, backup rm, push-url',
   'backup ls, backup protect, backup verify, deploy, diff, drill, edit, ignore, install, logs, mute, notify',
   'recover-settings, recovery-kit, remove, rename, runs, schedule, schema, token create, token list, token revoke',
   'uninstall, unmute, upgrade-nodes',

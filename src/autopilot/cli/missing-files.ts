@@ -2,8 +2,9 @@ import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {runChange} from '../../cli/change.js'
 import {defined} from '../../domain/defined.js'
 import {EXIT_CODES, type Failure} from '../../domain/failure.js'
-import {joinProse, prose, type Prose} from '../../domain/text/advice.js'
+import {homelab, joinProse, prose, type Prose} from '../../domain/text/advice.js'
 import {makePlan} from '../../services/operation/plan.js'
+import {heldBackups} from '../backup/lookup.js'
 import type {RestoreJob} from '../backup/restore-job.js'
 import {previewRestore} from '../backup/restore-preview.js'
 import type {MissingFiles, RestorePlan} from '../core/drivers/restorer.js'
@@ -53,7 +54,9 @@ export async function putBackMissing(context: RestoreCommand, chosen: Backup, wa
     safeTry(async function* () {
       const restore = (from: Backup) => performRestore(context, {...order, from}, plan.warnings)
       const {summary: text, ...result} = yield* withCopies(context, order.from, restore)
-      summary = withHint(text, result.missing!)
+      const isHeld = heldBackups(autopilot, service).some(({backup}) => backup.run === order.from.run)
+      const next = prose`if nothing else is missing, the next backup closes the finding: ${homelab`autopilot backup run ${service.name}`}`
+      summary = joinProse([withHint(text, result.missing!), isHeld && next], '\n')
       if (result.missing!.problems.length > 0) command.endWith(EXIT_CODES.partial)
       return ok(restoreOutput<AnyRestore>(result))
     })

@@ -68,7 +68,9 @@ export function judgeTags(current: string, tags: readonly string[], facts: TagFa
   const higher = higherTags(installed, parsed(tags)).toSorted((a, b) => byPreference(a, b, installed))
   const hasImageOf = (name: string, {tag}: Tag): boolean =>
     facts.digests?.get(tag) !== undefined && facts.digests.get(tag) === facts.digests.get(name)
-  const latest = [...higher, running].find((one) => one.version.shape === installed.shape && hasImageOf('latest', one))
+  const latest = [...higher, running].find(
+    (candidate) => candidate.version.shape === installed.shape && hasImageOf('latest', candidate),
+  )
   const reasonFor = ({tag, version}: Tag): SeenTag['reason'] | undefined => {
     const mismatch = mismatchOf(version, installed)
     if (mismatch !== undefined) return mismatch
@@ -81,7 +83,7 @@ export function judgeTags(current: string, tags: readonly string[], facts: TagFa
   for (const level of TAG_LEVELS) {
     const own = higher.filter(({version}) => levelOf(version, installed) === level)
     const offer = bestOffer(
-      own.filter((one) => reasonFor(one) === undefined),
+      own.filter((candidate) => reasonFor(candidate) === undefined),
       installed,
     )
     if (offer !== undefined) offered[level] = offer.tag
@@ -89,7 +91,7 @@ export function judgeTags(current: string, tags: readonly string[], facts: TagFa
     const above = own.filter(({version}) => offer === undefined || compareParts(version, offer.version) > 0)
     const byReason = Map.groupBy(
       above,
-      (one) => reasonFor(one) ?? (one.version.prerelease ? 'prerelease' : 'another variant'),
+      (candidate) => reasonFor(candidate) ?? (candidate.version.prerelease ? 'prerelease' : 'another variant'),
     )
     for (const [reason, [highest]] of byReason) {
       if (highest && !hasImageOf(running.tag, highest)) seen.push({tag: highest.tag, level, reason})
@@ -121,7 +123,7 @@ export function offersUpTo(level: TagLevel, offered: NewerTags): string[] {
 function parsed(tags: readonly string[]): Tag[] {
   return tags
     .map((tag) => ({tag, version: parseTagVersion(tag)}))
-    .filter((one): one is Tag => one.version !== undefined)
+    .filter((candidate): candidate is Tag => candidate.version !== undefined)
 }
 
 /** Leaves out the tags that are not newer. The numbers of another channel, such as `nightly-4999`, say nothing. */

@@ -69,7 +69,7 @@ describe('the pages of the dashboard and their commands', () => {
 
       expect(await visitor.read('/runs')).to.contain(`backup by job ${schedule.job}`)
       const series = await visitor.waitFor('/services/dns', /The series/)
-      expect(textOf(series)).to.contain('The series hourly runs at yearly , and keeps 3')
+      expect(textOf(series)).to.contain('The series hourly has the schedule yearly , and keeps 3')
     })
   })
 
@@ -79,6 +79,11 @@ describe('the pages of the dashboard and their commands', () => {
     for (let number = 0; number < 33; number++) fs.rmSync(at(`photos/${number}.jpg`))
 
     const [{findings, run}] = (await homelab.json('autopilot backup run', {exitCode: 'any'})).results
+    const [held] = findings[0].heldRuns
+    const {id} = (await homelab.json('autopilot backup list photos')).find(
+      (backup: {run: string}) => backup.run === held,
+    )
+    expect((await homelab.run(`autopilot restore photos --backup ${id}`)).stdout).to.contain('the next backup closes')
     await homelab.run(`autopilot ack ${findings[0].id} --yes`)
 
     await withDaemon(homelab, async (visitor) => {

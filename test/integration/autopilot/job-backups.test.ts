@@ -85,8 +85,8 @@ describe('the backups of a Proxmox job in the catalog', () => {
     await refreshTargets(autopilot.fresh(), [primary()])
   }
 
-  async function backUp(): Promise<void> {
-    await lab.cluster.simulator.advance(60)
+  async function backUp(afterSeconds = 60): Promise<void> {
+    await lab.cluster.simulator.advance(afterSeconds)
     const {results} = await autopilot.fresh().part(BackupRuns).start([scratch], OPTIONS)
     expect(results[0]?.ok, JSON.stringify(results)).to.equal(true)
   }
@@ -147,10 +147,10 @@ describe('the backups of a Proxmox job in the catalog', () => {
 
   it('leaves pruning to a backup server, and notices if it does not prune', async () => {
     await start({storage: 'pbs', retention: {last: 1}})
-    for (let count = 0; count < 31; count++) await backUp()
+    for (let count = 0; count < 31; count++) await backUp(DAY)
 
     expect(findings()).to.deep.equal([])
-    await backUp()
+    await backUp(DAY)
     expect([backups().length, findings()]).to.deep.equal([32, ['prune-failed']])
 
     await scanAfter(60)

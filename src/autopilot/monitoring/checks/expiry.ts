@@ -49,7 +49,7 @@ function upToAuthority(issuers: readonly DetailedPeerCertificate[], pem: string)
   const verified: Validity[] = []
   for (const issuer of issuers) {
     const {publicKey, subject} = new X509Certificate(issuer.raw)
-    const root = trusted.find((one) => one.subject === subject && one.publicKey.equals(publicKey))
+    const root = trusted.find((authority) => authority.subject === subject && authority.publicKey.equals(publicKey))
     if (root !== undefined && root.issuer === subject) {
       return [...verified, {valid_from: root.validFrom, valid_to: root.validTo}]
     }

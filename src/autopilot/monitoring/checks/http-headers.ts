@@ -45,7 +45,7 @@ export function headerViolations(headers: unknown): CheckViolation[] {
   })
 }
 
-/** Reads the values anew for each run, so that a rotated token needs no restart. Errors never contain a value. */
+/** Reads the values again for each run, so that a rotated token needs no restart. Errors never contain a value. */
 export function readHeaders(headers: Headers): ResultAsync<Record<string, string>, Failure> {
   const entries = Object.entries(headers).map(([name, read]) =>
     read()

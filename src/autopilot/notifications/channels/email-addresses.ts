@@ -9,7 +9,7 @@ const isFull = ({address}: {readonly address: string}): boolean => /^.+@[^@\s]+$
 export function incompleteAddresses(entry: string): string[] {
   const all = parse(entry, {flatten: true})
   if (!all.some(isFull)) return [entry]
-  return all.filter((one) => !isFull(one)).map(({address, name}) => address || name)
+  return all.filter((mailbox) => !isFull(mailbox)).map(({address, name}) => address || name)
 }
 
 /** Replaces a sender such as `Homelab <root>` with the login's address, or else with one at this machine. */

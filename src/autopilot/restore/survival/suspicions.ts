@@ -10,7 +10,7 @@ import type {Location, Suspicion} from '../../core/settings/location.js'
 const MAX_NAMES = 3
 export const PLACES = '"home" or the name of its building'
 
-export interface Surroundings {
+export interface Neighborhood {
   readonly facts: AuditFacts
   /** The machines that might serve a share to a node. */
   readonly fileServers: readonly string[]
@@ -26,7 +26,7 @@ export interface Surroundings {
 export class Suspicions {
   private readonly known = new Map<string, readonly Suspicion[]>()
 
-  constructor(private readonly surroundings: Surroundings) {}
+  constructor(private readonly neighborhood: Neighborhood) {}
 
   of(guesses: readonly Guess[]): Suspicion[] {
     const shares = new Set(compact(guesses.map((guess) => guess.kind === 'share' && guess.server)))
@@ -44,16 +44,16 @@ export class Suspicions {
     if (guess.kind === 'folder') return [this.ofFolder(guess)]
 
     const {server} = guess
-    if (this.surroundings.isPlaced(server)) return []
+    if (this.neighborhood.isPlaced(server)) return []
 
-    const {isElsewhere} = this.surroundings.ofAddress(server)
+    const {isElsewhere} = this.neighborhood.ofAddress(server)
     if (guess.kind === 'share') return isElsewhere ? [this.ofPublicShare(server)] : []
     return isElsewhere && !isShare ? [] : this.ofPossibleGuests(server)
   }
 
   private ofFolder({node, path, storage}: Extract<Guess, {kind: 'folder'}>): Suspicion {
-    const {facts, fileServers} = this.surroundings
-    const servers = fileServers.flatMap((server) => this.surroundings.ofAddress(server).with)
+    const {facts, fileServers} = this.neighborhood
+    const servers = fileServers.flatMap((server) => this.neighborhood.ofAddress(server).with)
     const local = facts.storages.filter((other) => !other.shared && serverOfStorage(other.storage, facts) === undefined)
     // A directory storage has a file system of its own. If it is marked as shared, that may still be a disk of the node.
     const others = storage === undefined ? local.map((other) => other.storage) : compact([storage.shared && node])
@@ -68,7 +68,7 @@ export class Suspicions {
   }
 
   private ofPublicShare(server: string): Suspicion {
-    const setting = this.surroundings.placeSetting(server) ?? 'back its data up to another destination'
+    const setting = this.neighborhood.placeSetting(server) ?? 'back its data up to another destination'
     return {
       with: [],
       isElsewhere: false,
@@ -78,7 +78,7 @@ export class Suspicions {
   }
 
   private ofPossibleGuests(server: string): Suspicion[] {
-    const {facts} = this.surroundings
+    const {facts} = this.neighborhood
     const subjects = guestsThatMayBe(server, facts)
     if (subjects.length === 0) return []
 
@@ -87,7 +87,7 @@ export class Suspicions {
       subjects.map(({guest}) => guestNameOrId(guest)),
       MAX_NAMES,
     )
-    const setting = this.surroundings.placeSetting(server)
+    const setting = this.neighborhood.placeSetting(server)
     const place = setting && `Or, if ${server} is a machine of its own, ${setting}`
     return [
       {

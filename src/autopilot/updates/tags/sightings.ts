@@ -27,11 +27,11 @@ export function sightTags(
   const now = timing.now()
   const all = state.transaction(() => {
     // A time that was recorded while the clock was wrong would delay the update.
-    const earlier = (SIGHTINGS.get(state, service) ?? []).map((one) => ({
-      ...one,
-      firstSeen: Math.min(one.firstSeen, now),
+    const earlier = (SIGHTINGS.get(state, service) ?? []).map((seen) => ({
+      ...seen,
+      firstSeen: Math.min(seen.firstSeen, now),
     }))
-    const added = offered.filter((tag) => !earlier.some((one) => isOwn(one) && one.version === tag))
+    const added = offered.filter((tag) => !earlier.some((seen) => isOwn(seen) && seen.version === tag))
     const sightings = [...earlier, ...added.map((version) => ({name, version, firstSeen: now}))].slice(-MAX_SIGHTINGS)
     SIGHTINGS.set(state, service, sightings)
     return sightings
@@ -39,5 +39,5 @@ export function sightTags(
 
   const isOvertaken = (tag: string): boolean =>
     comparableTags(current, [tag]).length > 0 && comparableTags(tag, offered).length > 0
-  return all.filter((one) => isOwn(one) && (offered.includes(one.version) || isOvertaken(one.version)))
+  return all.filter((seen) => isOwn(seen) && (offered.includes(seen.version) || isOvertaken(seen.version)))
 }

@@ -94,7 +94,7 @@ function BackupTable({backups, clock, hasFiles, service}: BackupListProps & {rea
                 <Hold holder={holder} />
               ))}
             </td>
-            <td class="number">{formatSize(sizeBytes)}</td>
+            <td class="number">{externalPaths && sizeBytes === 0 ? '–' : formatSize(sizeBytes)}</td>
             <td class="number">
               {canAct() && hasFiles && <a href={filesUrl(service.name, id)}>Files</a>}{' '}
               {canAct() && hasFiles && !externalPaths && <a href={changesUrl(service.name, id)}>Changes</a>}{' '}

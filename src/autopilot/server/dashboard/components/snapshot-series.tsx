@@ -22,7 +22,7 @@ export function SnapshotSeriesList({clock, series}: SeriesProps) {
       {series?.unwrapOr([]).map(({keep, missed, name, schedule, snapshots}) => (
         <>
           <p>
-            The series <b>{name}</b> runs at <code>{schedule}</code>, and keeps {keep}.{' '}
+            The series <b>{name}</b> has the schedule <code>{schedule}</code>, and keeps {keep}.{' '}
             {snapshots.length === 0 && 'It has no snapshot yet.'}
           </p>
           {missed && (

@@ -34,6 +34,7 @@ import {
 } from '../../../core/settings/target.js'
 import type {TransferStatus} from '../../../core/settings/transfer.js'
 import type {Condition} from '../../../core/state/catalog-records.js'
+import {STOP} from '../../../core/state/declared-stop.js'
 import type {CheckedHour} from '../../../core/state/health-records.js'
 import {DELETION_RUN, SERIES_RUN, type RunKind, type ServiceStep} from '../../../core/state/state.js'
 import {currentHealth} from '../../../monitoring/current-health.js'
@@ -175,7 +176,10 @@ export class Facts {
     const busy = state.busy()
     return serviceStatus({catalog, settings, state, testRecord}, timing.now(), checked)
       .map((status): ServiceRow => {
-        const {cause, responseMs, since, uptime} = rows.get(status.name) ?? {}
+        const {cause, responseMs, since: lastChange, uptime} = rows.get(status.name) ?? {}
+        // The next check has yet to record a stop or a start.
+        const stop = STOP.get(state, status.name)
+        const since = (stop && new Date(stop.at).toISOString()) ?? (status.isStarting ? undefined : lastChange)
         const {run, work} = this.workOf(busy.get(status.name))
         const service = services.find((candidate) => candidate.name === status.name)
         const failed = status.problem !== undefined && work === undefined && service && this.failedStep(service)

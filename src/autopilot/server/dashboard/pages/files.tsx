@@ -5,6 +5,7 @@ import {homelab} from '../../../../domain/text/advice.js'
 import {counted} from '../../../../domain/text/lines.js'
 import {formatSize} from '../../../../domain/text/size.js'
 import {shortBackupId} from '../../../backup/catalog/selection.js'
+import {isExternalBackup} from '../../../backup/external.js'
 import type {DeletedEntries, DeletedEntry, DeletedFiles} from '../../../restore/browse/deleted.js'
 import type {Folder, FolderEntry} from '../../../restore/browse/folders.js'
 import type {Choice, Question} from '../../../restore/choice.js'
@@ -66,6 +67,10 @@ export function BackupQuestionPage({clock, page, path, question, service}: Quest
   )
 }
 
+export function OnlyDownloads() {
+  return <p class="quiet">Your own restic snapshots are never restored in place. Download their files instead.</p>
+}
+
 export function SearchForm({pattern, service}: {readonly service: string; readonly pattern?: string}) {
   return (
     <form class="filter" role="search" action={servicePath(service, 'find')}>
@@ -107,6 +112,7 @@ export function FilesPage({
         ))}
       </nav>
       <Warnings texts={compact([...choice.warnings, unknown, ...warnings])} />
+      {isExternalBackup(backup) && <OnlyDownloads />}
       <p class="quiet">To see the earlier versions of a file, click its name.</p>
       {found.filter((list) => list.entries.length > 0).length > 1 && (
         <p>Several backups have deleted files. Restore from the newest one first, to get the latest versions.</p>

@@ -2,7 +2,7 @@ import {homelab} from '../../../../domain/text/advice.js'
 import {counted} from '../../../../domain/text/lines.js'
 import {formatSize} from '../../../../domain/text/size.js'
 import {problemOf} from '../../../backup/catalog/verdict.js'
-import {leftOutNotes} from '../../../backup/external.js'
+import {isExternalBackup, leftOutNotes} from '../../../backup/external.js'
 import type {Match, SearchResult} from '../../../restore/browse/search.js'
 import {Text, Warnings} from '../components/advice.js'
 import {State} from '../components/indicators.js'
@@ -10,7 +10,7 @@ import {Page} from '../components/layout.js'
 import {actionUrl, servicePath} from '../components/links.js'
 import type {PageClock} from '../data/page-clock.js'
 import {selectionFields} from '../selection.js'
-import {Headings, MAX_SHOWN, pageUrl, SearchForm} from './files.js'
+import {Headings, MAX_SHOWN, OnlyDownloads, pageUrl, SearchForm} from './files.js'
 
 interface SearchProps {
   readonly service: string
@@ -55,6 +55,7 @@ export function SearchPage({found, ...props}: SearchProps) {
           </table>
         </div>
       )}
+      {matches.some(({backup}) => isExternalBackup(backup)) && <OnlyDownloads />}
       {matches.length > MAX_SHOWN && (
         <p>
           {matches.length - MAX_SHOWN} more results are not shown. To list them all, run{' '}

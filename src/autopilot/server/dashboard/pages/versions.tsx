@@ -8,7 +8,7 @@ import {Page} from '../components/layout.js'
 import {actionUrl, servicePath} from '../components/links.js'
 import type {PageClock} from '../data/page-clock.js'
 import {selectionFields} from '../selection.js'
-import {pageUrl} from './files.js'
+import {OnlyDownloads, pageUrl} from './files.js'
 
 interface VersionsProps extends Versions {
   readonly service: string
@@ -67,6 +67,7 @@ export function VersionsPage({canRestore, clock, path, service, versions, warnin
           </table>
         </div>
       )}
+      {versions.some(({backup}) => isExternalBackup(backup)) && <OnlyDownloads />}
     </Page>
   )
 }

@@ -110,7 +110,12 @@ export abstract class ResourceCommand extends UndoableCommand {
     // Print the plan even without a prompt, so that a pipeline's log shows what was changed.
     if (plan.changes ? flags.yes === true : isIrreversible) this.note(text)
 
-    const explained: typeof plan = {...plan, apply: (options) => plan.apply(options).mapErr(withProgress)}
+    const deletesOnly = plan.preview.resources.every(({action}) => action === 'delete' || action === 'none')
+    const canRevert = !(deletesOnly && isIrreversible)
+    const explained: typeof plan = {
+      ...plan,
+      apply: (options) => plan.apply(options).mapErr((cause) => withProgress(cause, canRevert)),
+    }
     const applied = (await runChange(this, explained, flags, {
       planned: () => text,
       question: `${verb} these changes?${plan.destructive ? ' They delete data.' : ''}`,
@@ -128,8 +133,9 @@ export abstract class ResourceCommand extends UndoableCommand {
 }
 
 /** Adds the number of completed changes to a failure. */
-function withProgress(cause: Failure): Failure {
+function withProgress(cause: Failure, canRevert: boolean): Failure {
   const {applied = [], planned} = cause.details ?? {}
-  const progress = prose`${applied.length} of ${planned} changes are complete. To continue, run the command again. To revert them, see: ${homelab`proxmox history`}`
-  return {...cause, hint: sentences(cause.hint, progress)}
+  const progress = `${applied.length} of ${planned} changes are complete. To continue, run the command again`
+  const revert = canRevert && prose`To revert them, see: ${homelab`proxmox history`}`
+  return {...cause, hint: sentences(cause.hint, progress, revert)}
 }

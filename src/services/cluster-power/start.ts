@@ -83,7 +83,9 @@ export class ClusterStartService extends Service {
         restoresHa: record !== undefined && changesHa(record),
       }
       const withHint = (failed: Failure) => ({hint: prose`To continue: ${homelab`proxmox cluster start`}`, ...failed})
-      return ok(makePlan({preview, apply: (options) => this.apply(record, options).mapErr(withHint)}))
+      const manual = preview.nodes.filter((node) => record?.nodes.some((known) => known.node === node && !known.wake))
+      const warnings = manual.length === 0 ? [] : [`no MAC address for Wake-on-LAN is known for ${manual.join(', ')}`]
+      return ok(makePlan({preview, warnings, apply: (options) => this.apply(record, options).mapErr(withHint)}))
     })
   }
 

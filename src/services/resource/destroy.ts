@@ -47,7 +47,9 @@ export class DestroyService extends Service {
 
 function keptReport(guest: Resource, set: string): ResourceReport {
   const reason =
-    guest.set === undefined ? 'no set of files has created it' : `it belongs to the set ${guest.set}, not to ${set}`
+    guest.set === undefined
+      ? 'no set of files has created it'
+      : `it belongs to the set ${guest.set}, not to ${set} (see --set)`
   return {
     kind: guest.kind,
     id: guest.id,

@@ -11,7 +11,7 @@ import {
   type Position,
   type Resource,
 } from '../../domain/resource/resource.js'
-import {prose, sentences, type Prose} from '../../domain/text/advice.js'
+import {joinProse, prose, sentences, type Prose} from '../../domain/text/advice.js'
 import {asRecord} from '../../domain/unknown-value.js'
 import type {Comparison} from './compare.js'
 import type {Assessment, Refusal} from './kind.js'
@@ -139,7 +139,8 @@ export function refusalFailure(reports: readonly ResourceReport[]): Failure | un
     else if (hint !== undefined) hints.push(prose`${resource}: ${hint}`)
   }
 
-  return failure(code, [`${problems.length} problems`, ...lines].join('\n'), {hint: sentences(...hints), details})
+  const hint = hints.length > 2 ? joinProse(hints, '\n') : sentences(...hints)
+  return failure(code, [`${problems.length} problems`, ...lines].join('\n'), {hint, details})
 }
 
 function problemOf({failure: failed, key}: Refusal, desired: Desired): ResourceProblem {

@@ -113,6 +113,7 @@ describe('deleted files in the dashboard', () => {
   it('a page says since when it has no connection, until the daemon is back', async () => {
     const page = await open({viewport: SMALL_PHONE})
     const notice = page.locator('[data-connection]')
+    await page.waitForSelector('[data-busy]', {state: 'detached'})
     expect(await notice.isVisible()).to.equal(false)
 
     await stopDaemon(server)

@@ -232,7 +232,7 @@ const UNGUARDED: Record<string, readonly string[]> = {
   'it needs an editor, and is tested with the other edits': ['autopilot edit'],
 }
 
-const TOPICS = /^(?:proxmox:(?:backup|job|pool)|autopilot:(?:add|backup)):|^proxmox:undo$|^autopilot:edit$/
+const TOPICS = /^(?:proxmox:(?:backup|job|pool)|autopilot:(?:add|backup)):|^proxmox:(?:apply|undo)$|^autopilot:edit$/
 const WORDS = /\b(?:prun(?:e|es|ed|ing)|retention)\b|delet\w* (?:\w+ ){0,4}(?:backups?|copies)\b/i
 
 /** True for the commands of the topics about backups, and for those whose help speaks of pruning or deleting backups. */

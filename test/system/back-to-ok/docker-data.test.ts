@@ -85,6 +85,11 @@ describeAsRoot('the way back to ok: Docker volumes and databases', () => {
     docker('exec', 'web', '/busybox', 'sh', '-c', script)
   }
 
+  function writeInLayer(...files: string[]): void {
+    const script = 'for file; do /busybox mkdir -p "${file%/*}"; echo text >"$file"; done'
+    docker('exec', 'web', '/busybox', 'sh', '-c', script, 'sh', ...files)
+  }
+
   function photoCount(): number {
     return docker('exec', 'web', '/busybox', 'ls', '/data').split('.jpg').length - 1
   }
@@ -163,6 +168,28 @@ describeAsRoot('the way back to ok: Docker volumes and databases', () => {
       expect(advice.text).to.contain('docker cp web:/state')
       await advice.run('autopilot ignore')
       expect((await statusOf(site)).state).to.equal('ok')
+    },
+    allClears: 0,
+  })
+
+  backToOk('part-unsaved', "photos in a container's own layer are waived", () => site, {
+    async cause() {
+      up({web: {...app('cache:/cache'), container_name: 'web'}})
+      writeInLayer('/www/index.html', '/www/images/hero.jpg', '/app/static/logo.png', '/tmp/a.pdf')
+      expect(await stateAfterBackup(), 'start-up files').to.equal('ok')
+
+      writeInLayer(...Array.from({length: 40}, (_, index) => `/app/store/${index}/a.jpg`))
+      await succeed(site, 'autopilot', 'backup', 'run')
+      expect(await verdicts()).to.deep.equal([false, false, false, true])
+      expect((await statusOf(site)).findings).to.have.length(1)
+    },
+    async follow(advice) {
+      expect(advice.text)
+        .to.contain('personal files such as /app/store/0/a.jpg')
+        .and.contain('docker cp web:/app/store ')
+      await advice.run('autopilot ignore')
+      writeInLayer('/app/store/new/a.jpg')
+      expect(await stateAfterBackup()).to.equal('ok')
     },
     allClears: 0,
   })

@@ -45,7 +45,7 @@ export interface Component {
   /** The lines of the guest's configuration that only root@pam may restore. Set only on the guest's first disk. */
   readonly rootSettings?: readonly string[]
   readonly database?: DatabaseSummary
-  /** Set for a database or store in a container's own layer: its path in the container. */
+  /** Set for data in a container's own layer: its path in the container. */
   readonly containerPath?: string
   /** Why this disk, volume, path or database is not in the backup. */
   readonly leftOut?: string

@@ -4,7 +4,7 @@ import {posix} from 'node:path'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
 import type {Failure} from '../../../../domain/failure.js'
-import {isWithin} from '../../../core/programs/paths.js'
+import {isWithin, outermost} from '../../../core/programs/paths.js'
 import {findStores} from '../../../core/stores.js'
 import {titleOf} from '../../databases/list.js'
 import {databasesAmong} from '../../databases/listed.js'
@@ -28,7 +28,8 @@ export interface Layer {
 type Scanned = Pick<Container, 'id' | 'mounts'>
 
 /**
- * Returns the databases and stores that a container has written outside its mounts. Fails like `Programs.run`.
+ * Returns the databases, stores and personal files that a container has written outside its mounts. Fails like
+ * `Programs.run`.
  * @param waived the service's `not_backed_up`. Each entry waives a path in the container, and everything below it.
  */
 export function findLayerData(
@@ -36,19 +37,35 @@ export function findLayerData(
   waived: readonly string[],
   daemon: Docker,
 ): ResultAsync<LayerData[], Failure> {
-  return scan(container, waived, daemon, () => false).map(({databases}) => databases)
+  // The search for databases reads these files anyway.
+  const isWanted = (path: string): boolean => isWorthSaving(path) && !isDisposable(path)
+  return scan(container, waived, daemon, isWanted).map(({added, databases}) => [
+    ...databases,
+    ...personalFolders(added, container),
+  ])
 }
 
 /** Like `findLayerData`, for a container that is about to be replaced. */
 export function readLayer(container: Scanned, waived: readonly string[], daemon: Docker): ResultAsync<Layer, Failure> {
   return scan(container, waived, daemon, isWorthSaving).map(({added, databases}) => {
-    const data = [...databases, ...personalData(added)]
+    const data = [...databases, ...personalFolders(added, container)]
     return {added, data: data.length > 0 ? data : oversizedData(added)}
   })
 }
 
 export function mountPointsOf({mounts}: Pick<Container, 'mounts'>): string[] {
   return mounts.map(({destination}) => posix.resolve('/', destination))
+}
+
+/** An application may have a folder for each upload. Many such folders share one mount, and so one finding and waiver. */
+function personalFolders(added: readonly ContainerFile[], container: Scanned): LayerData[] {
+  const found = personalData(added)
+  const needed = found.map(({mountPoint}) => mountPoint)
+  const shared = outermost(pathsToRead(needed, mountPointsOf(container)))
+  return found.map((data) => ({
+    ...data,
+    mountPoint: shared.find((folder) => isWithin(data.mountPoint, folder)) ?? data.mountPoint,
+  }))
 }
 
 /** @param isWanted selects the added files to return */

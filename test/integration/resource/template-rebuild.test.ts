@@ -64,6 +64,20 @@ describe('a template in an export', () => {
     }
   })
 
+  it('a guest that was changed and then converted is refused, and not made again from its own source', async () => {
+    await homelab.run('template build debian-13')
+    await homelab.run('vm create golden debian-13')
+    await homelab.run('lxc create base debian-12')
+    await homelab.run('vm template golden --yes')
+    await homelab.run('lxc template base --yes')
+    await folder().export()
+    await homelab.run('vm delete golden --yes')
+    await homelab.run('lxc delete base --yes')
+    expect(await refusal(8))
+      .to.contain('it is a copy of VM 100')
+      .and.contain('its notes name no image')
+  })
+
   it('the VM of a killed build is never converted to the template', async () => {
     await homelab.run('template build debian-13')
     await loseServer()

@@ -99,11 +99,15 @@ function originOf(id: string, reader: ClusterReader) {
 }
 
 function withLifeState(resource: Resource, reader: ClusterReader): ResultAsync<Resource, Failure> {
-  return originOf(resource.id, reader).map(({guest, origin}) => ({
-    ...resource,
-    transient: {state: guest.status === 'stopped' ? 'stopped' : 'running'},
-    ...defined({set: origin?.set, source: origin?.from === undefined ? undefined : {template: origin.from}}),
-  }))
+  return originOf(resource.id, reader).map(({guest, origin}) => {
+    // A guest is converted for the changes to its disks. Made again from its source, it and all its clones would lack them.
+    const template = resource.settings['template'] === '1' ? undefined : origin?.from
+    return {
+      ...resource,
+      transient: {state: guest.status === 'stopped' ? 'stopped' : 'running'},
+      ...defined({set: origin?.set, source: template === undefined ? undefined : {template}}),
+    }
+  })
 }
 
 /**

@@ -4,9 +4,10 @@ import {prose} from '../../../domain/text/advice.js'
 import {counted} from '../../../domain/text/lines.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
 import {isWithin} from '../../core/programs/paths.js'
-import type {FindingDraft, Hold, IgnoreRule} from '../../core/state/catalog-records.js'
+import type {FindingDraft, Hold, IgnoreRule, StoredFinding} from '../../core/state/catalog-records.js'
 import {type Comparison, contains} from './compare.js'
 import type {InspectionContext} from './context.js'
+import {SAME_DAY_MS} from './day-references.js'
 import type {Loss} from './loss.js'
 import {commonTree, isWithinAny, parentOf, withoutNumbers} from './paths.js'
 import type {RowSelection} from './selection.js'
@@ -16,10 +17,11 @@ import type {VitalLoss} from './vital.js'
 import {holdOf, pathOfSubject, quotedPath, heldRestoreCommand, subjectSince} from './wording.js'
 
 /**
- * How many open notices about the same folder, or dated folders like it, may hold a backup for files that are not old. Without a limit, a service
- * that rewrites its files every day would fill the destination with held backups.
+ * Limits the open notices about the same folder, or dated folders like it, that hold a backup for files that are not
+ * old. Otherwise a service that rewrites its files every day would fill the destination with held backups. The limit
+ * counts days, so that hourly backups do not use it up before nightly ones would.
  */
-const MAX_HOLDS_FOR_NEW_FILES = 3
+const MAX_HOLDS_FOR_NEW_FILES = {days: 3, perDay: 3}
 
 /**
  * Returns the notice for a directory that has lost many files.
@@ -66,7 +68,19 @@ export function treeNotice(
     ({holds = [], subject}) => holds.length > 0 && withoutNumbers(pathOfSubject(subject)) === withoutNumbers(path),
   )
   const loss = {files: changed, how: deleted === changed ? 'lost' : change} as const
-  return lost === 0 && similar.length >= MAX_HOLDS_FOR_NEW_FILES ? {...notice, loss, holds: []} : {...notice, loss}
+  return lost === 0 && !mayHoldNewFiles(similar, context.now) ? {...notice, loss, holds: []} : {...notice, loss}
+}
+
+/** @param similar the open notices about the same folder that hold a backup */
+function mayHoldNewFiles(similar: readonly StoredFinding[], now: number): boolean {
+  const times = similar.map(({openedAt}) => openedAt)
+  const dayStarts: number[] = []
+  for (const time of [...times, now].toSorted((a, b) => a - b)) {
+    if (time - (dayStarts.at(-1) ?? -Infinity) >= SAME_DAY_MS) dayStarts.push(time)
+  }
+
+  const today = times.filter((time) => time >= dayStarts.at(-1)!)
+  return dayStarts.length <= MAX_HOLDS_FOR_NEW_FILES.days && today.length < MAX_HOLDS_FOR_NEW_FILES.perDay
 }
 
 export function vitalNotice({loss, path, what}: VitalLoss, before: Hold, context: InspectionContext): FindingDraft {

@@ -155,6 +155,31 @@ describe('hourly backups compared with those of the day before', () => {
     expect(service.open[0]!.holds!.map(({run}) => run)).to.deep.equal(['run0'])
   })
 
+  it('holds a later loss of new files, although their folder had three notices on one day', () => {
+    const twins = new Twins()
+    twins.fill('/srv/settings', 4, 100)
+    let lastBatch: FileEntry[] = []
+    while (twins.hour <= 96) {
+      if ([1, 4, 7, 47].includes(twins.hour)) twins.fill('/srv/scans', 40, 0)
+      if ([3, 6, 9, 60].includes(twins.hour)) {
+        lastBatch = twins.hourly.below('/srv/scans').map((path) => twins.hourly.files.get(path)!)
+        twins.remove(lastBatch.map(({path}) => path))
+      }
+
+      twins.backUp()
+    }
+
+    expect([twins.nightly.recoverable(lastBatch), twins.hourly.recoverable(lastBatch)]).to.deep.equal([40, 40])
+  })
+
+  it('holds three backups a day, on three days, for a service that rewrites its files every hour', () => {
+    const service = new InspectedService({intervalHours: 1})
+    service.fill('/srv', 12)
+    service.backUp()
+    service.nights(120, () => service.below('/srv').forEach((path) => service.write(path)))
+    expect(heldBackups(service, service.open)).to.have.length(9)
+  })
+
   it('does not report an acknowledged loss again', () => {
     const service = hourlyShop()
     for (let hour = 0; hour < 2; hour++) deleteShare(service, '/srv/orders', 0.45)

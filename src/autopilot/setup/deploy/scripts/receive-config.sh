@@ -1,5 +1,5 @@
 # Receives the config folder. The new folder replaces the old one only after everything has arrived. The container's own
-# API token and signing key are kept.
+# API token and signing key are kept, and so are the IDs of its disks and repositories, which must outlive its state.
 #
 # Arguments: the config folder
 # Input: a line "MODE SIZE PATH" before each file, and then "end"
@@ -31,8 +31,9 @@ if [ -z "$is_complete" ]; then
   exit 1
 fi
 
-for file in "$folder"/secrets/*; do
-  [ ! -f "$file" ] || [ -e "$new/secrets/${file##*/}" ] || cp -p "$file" "$new/secrets/" || exit 1
+for file in "$folder"/secrets/* "$folder/known-destinations.json"; do
+  target=$new${file#"$folder"}
+  [ ! -f "$file" ] || [ -e "$target" ] || cp -p "$file" "$target" || exit 1
 done
 rm -rf "$old"
 [ ! -e "$folder" ] || mv "$folder" "$old" || exit 1

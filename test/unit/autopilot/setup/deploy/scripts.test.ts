@@ -3,8 +3,10 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {expect} from 'chai'
+import {destinationsFile} from '../../../../../src/autopilot/config/load.js'
 import receiveConfig from '../../../../../src/autopilot/setup/deploy/scripts/receive-config.sh'
 import unpackState from '../../../../../src/autopilot/setup/deploy/scripts/unpack-state.sh'
+import type {AppEnvironment} from '../../../../../src/config/locations.js'
 
 /** Makes `cp` fail, as it does on a full disk. */
 const FULL_DISK = 'cp() { return 1; }\n'
@@ -30,6 +32,14 @@ describe("the scripts that keep a deployed autopilot's signing key", () => {
 
     expect(run(receiveConfig, ['config'], input)).to.equal(0)
     expect([read('config/autopilot.yaml'), read('config/secrets/backup-key')]).to.deep.equal(['new', 'key'])
+  })
+
+  it('a new config keeps the IDs of the known disks and repositories', () => {
+    const environment = {configDir: at('config'), cwd: home, dataDir: at('state'), env: {}} as AppEnvironment
+    const file = destinationsFile(environment, at('config/autopilot.yaml'))
+    fs.writeFileSync(file, 'IDs')
+    expect(run(receiveConfig, ['config'], '600 3 autopilot.yaml\nnewend\n')).to.equal(0)
+    expect(fs.readFileSync(file, 'utf8')).to.equal('IDs')
   })
 
   it('a saved state comes back only together with its key', () => {

@@ -113,7 +113,10 @@ describe('journeys through the dashboard', () => {
     expect([requests, calls()]).to.deep.equal([[], reads])
 
     await page.goto(page.url().replace(/find\?.*/, `versions?path=${site.at('photos/dog.jpg')}`))
-    const [download] = await Promise.all([page.waitForEvent('download'), page.getByText('Download').click()])
+    const [download] = await Promise.all([
+      page.waitForEvent('download'),
+      page.getByRole('link', {name: 'Download'}).click(),
+    ])
     expect(fs.readFileSync(await download.path(), 'utf8')).to.equal('a dog')
   })
 

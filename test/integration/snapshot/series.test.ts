@@ -196,11 +196,11 @@ describe('series of snapshots', () => {
     configure(WEB, {lock: 'backup'})
     await nextHour()
     await startDue()
-    const [round] = runHistory(autopilot.state, 20)
-    expect(round).to.include({kind: 'snapshots', outcome: 'open'})
+    const {waitsFor, ...round} = runHistory(autopilot.state, 20)[0]!
+    expect({...round, waitsFor}).to.include({kind: 'snapshots', outcome: 'open', waitsFor: 'retry'})
 
     // The old daemon was killed before it could record the snapshot of db.
-    autopilot.state.setProgress(round!.run, 'series hourly', {rotations: []})
+    autopilot.state.setProgress(round.run, 'series hourly', {rotations: []})
     configure(WEB, {lock: undefined})
     runs = new DaemonRuns(autopilot, () => {})
     await advance(60_000)

@@ -55,7 +55,8 @@ export class Execution {
   context(): WriteContext {
     const secretsOf = ({secrets}: Change) =>
       Object.fromEntries(secrets.map((reference) => [reference.key, this.#secrets.get(reference) ?? '']))
-    return {...this.plan, reader: this.plan.reader.fresh(), wait: this.wait, secretsOf}
+    const writeEarly = (change: Change) => this.write(change)
+    return {...this.plan, reader: this.plan.reader.fresh(), wait: this.wait, secretsOf, writeEarly}
   }
 
   async run(): Promise<Result<void, Failure>> {

@@ -180,6 +180,8 @@ export interface WriteContext extends PlanContext {
   readonly wait: ApplyOptions
   /** The secrets of a change as parameters. */
   secretsOf(change: Change): Readonly<Record<string, string>>
+  /** Makes another change of the plan before its turn, when it then has nothing left to do. */
+  writeEarly(change: Change): ResultAsync<void, Failure>
 }
 
 export type PlannedWrite = () => ResultAsync<void, Failure>

@@ -55,6 +55,24 @@ describe('firewalls in resource files', () => {
     })
   }
 
+  describe('of a new guest that starts', () => {
+    const web = `kind: vm\nname: web\ntemplate: ubuntu-22.04\nstate: running\nfirewall: {enabled: true, rules: [${accept(443)}]}\n`
+
+    it('are written once, before its start', async () => {
+      const writes = (await apply(web)).filter((write) => /firewall|status\/start/.test(write))
+      expect(writes.map((write) => /rules|options|start/.exec(write)![0])).to.deep.equal(['rules', 'options', 'start'])
+    })
+
+    it("are refused beside a change of the cluster's firewall, which comes later", async () => {
+      folder.write('all.yaml', `${web}---\n${cluster('aliases: {office: 192.0.2.0/25}')}`)
+      const writes = await writesDuring(server, async () => {
+        const {exitCode, stderr} = await folder.apply()
+        expect([exitCode, stderr.includes("the cluster's firewall")], stderr).to.deep.equal([8, true])
+      })
+      expect(writes).to.deep.equal([])
+    })
+  })
+
   /** The answers of the API about all three firewalls. */
   async function raw(): Promise<Record<string, Values[]>> {
     const {connection} = pveFor(server)

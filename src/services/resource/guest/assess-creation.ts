@@ -19,6 +19,7 @@ import {ANY_VMID, assessAgainst, configRequest} from './assess.js'
 import {missingFiles, nodeForBlank} from './blank.js'
 import {buildWaitsForOthers, previewFromSource, typeOf} from './create.js'
 import {newestBackup} from './delete.js'
+import {checkFirewallIsReady} from './first-start.js'
 import {requireGuest} from './lookup.js'
 import {readState} from './read.js'
 import {imageToRebuild, isTemplateWithoutSource, planRebuild} from './rebuild-template.js'
@@ -38,6 +39,7 @@ export function assessCreation(change: Change, context: PlanContext): ResultAsyn
       return err(privilegedRefusal())
     }
 
+    yield* checkFirewallIsReady(change, context)
     const warnings = [...variableWarnings(change), ...mountWarnings(change)]
     if (change.settings['lxc'] !== undefined) warnings.push(rawLinesWarning(change, document['node']))
     if (!hasSource(document)) {

@@ -24,6 +24,7 @@ import {CreationPlanner, resumeFromSource, typeOf} from './create.js'
 import {assessDeletion, deleteGuest} from './delete.js'
 import {removeEmptyArchive} from './empty-archive.js'
 import {FileWording} from './file-wording.js'
+import {checkFirewallIsReady, firewallBeforeStart} from './first-start.js'
 import {requireGuest} from './lookup.js'
 import {assessPower, restartGuest, setPower} from './power.js'
 import {readState} from './read.js'
@@ -135,7 +136,10 @@ function assess(kind: ResourceKind, change: Change, context: PlanContext): Resul
     }
 
     const mark = yield* markOf(change.id, change.desired, context)
-    if (mark !== undefined) yield* checkUserDataResume(guest, mark, change, context)
+    if (mark !== undefined) {
+      yield* checkUserDataResume(guest, mark, change, context)
+      yield* checkFirewallIsReady(change, context)
+    }
 
     // A new container cannot get raw `lxc.*` lines through the API. That must not stop a run that resumes its creation.
     const isNew = change.isUnfinished === true || context.emptyDisks === true
@@ -220,6 +224,8 @@ function complete(id: string, change: Change, earlier: WriteContext): ResultAsyn
   const {start, state} = desired.document
   const isBlank = !hasSource(desired.document)
   return safeTry(async function* () {
+    const firewall = firewallBeforeStart(change, context)
+    if (firewall !== undefined) yield* context.writeEarly(firewall)
     if (desired.userData !== undefined) {
       const booting = fresh(earlier)
       yield* runUserData(yield* requireGuest(booting.reader, id), change, booting)

@@ -491,7 +491,7 @@ describe('channels', () => {
       }
     })
 
-    it('ntfy works without a token, and with one if the certificate is known', async () => {
+    it('ntfy gets a message only if the certificate is known', async () => {
       let count = 0
       const web = https.createServer({key: own.key, cert: own.cert}, (request, response) => {
         count++
@@ -500,12 +500,13 @@ describe('channels', () => {
       await new Promise<void>((resolve) => web.listen(0, '127.0.0.1', resolve))
       const url = secret(`https://127.0.0.1:${(web.address() as AddressInfo).port}/lab`)
       const [token, {fingerprint}] = [secret('tk_1'), own]
-      const results = [{url}, {url, token}, {url, token, fingerprint}].map(async (settings) => {
+      const results = [{url, fingerprint}, {url}, {url, token}, {url, token, fingerprint}].map(async (settings) => {
         const channel = channelOf('ntfy', settings)
         return [(await channel.check()).isOk(), (await channel.send(message, programs)).isOk()]
       })
       expect(await Promise.all(results)).to.deep.equal([
         [true, true],
+        [false, false],
         [false, false],
         [true, true],
       ])

@@ -1,5 +1,4 @@
 import {fail} from '../../../domain/failure.js'
-import {isPublic} from '../../core/settings/health-check.js'
 import {fitText} from './formatting.js'
 import {channelKind, requiredSecret, secret} from './kind.js'
 import {post, testConnection} from './post.js'
@@ -34,17 +33,8 @@ export const ntfy = channelKind({
       server.href,
       {topic, title, message, priority: PRIORITIES[severity], ...(click !== undefined && {click})},
       {'X-Id': id, ...(token !== undefined && {Authorization: `Bearer ${token}`})},
-      {...trust, isOpen: isOpen(url, token)},
+      trust,
     )
   },
-  check: ({token, url, ...trust}) => testConnection(url, {...trust, isOpen: isOpen(url, token)}),
+  check: ({token: _, url, ...trust}) => testConnection(url, trust),
 })
-
-/**
- * True if an ntfy server is on the local network and no credentials are sent to it. A self-signed certificate is
- * accepted from such a server.
- */
-function isOpen(url: string, token: string | undefined): boolean {
-  const {hostname, search, username} = new URL(url)
-  return token === undefined && username === '' && search === '' && !isPublic(hostname)
-}

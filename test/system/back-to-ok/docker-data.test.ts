@@ -194,6 +194,20 @@ describeAsRoot('the way back to ok: Docker volumes and databases', () => {
     allClears: 0,
   })
 
+  it('a container whose own layer cannot be read is not ok, until a backup has read it', async () => {
+    up({web: {...app('cache:/cache'), container_name: 'web'}})
+    const path = site.env['PATH']!
+    const refuseDiff = `[ "$1" != diff ] || { echo 'access denied' >&2; exit 1; }`
+    site.write('bin/docker', `#!/bin/sh\n${refuseDiff}\nPATH='${path}' exec docker "$@"\n`)
+    fs.chmodSync(site.at('bin/docker'), 0o700)
+    site.env['PATH'] = `${site.at('bin')}:${path}`
+    expect(await stateAfterBackup()).to.equal('problem')
+    expect(String((await statusOf(site)).problem)).to.contain('access denied')
+
+    site.env['PATH'] = path
+    expect(await stateAfterBackup()).to.equal('ok')
+  })
+
   it('an image from no registry is a problem, and its project comes back in two steps @smoke', async () => {
     docker('import', daemon.at('root.tar'), 'handmade')
     up({web: {...QUIET, image: 'handmade', container_name: 'web', command: '/busybox sleep 1000'}})

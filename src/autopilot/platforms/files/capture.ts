@@ -58,9 +58,9 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
       // A failure must not prevent the backup. Without the usage, a removed volume is reported as a problem.
       const usage = await files.usage?.(service, earlier, programs).unwrapOr(undefined)
       const isBackedUp = backedUpTest(service, [...selection.paths, ...roots.realPaths], autopilot.settings.services)
-      const outside = (await files.leftOut?.(service, programs, isBackedUp)) ?? {components: [], warnings: []}
+      const outside = (await files.leftOut?.(service, programs, isBackedUp)) ?? []
       const listed = yield* componentsOf(selection, roots, previous ?? [])
-      const components = withMounts([...listed, ...outside.components], usage?.mounts ?? [])
+      const components = withMounts([...listed, ...outside], usage?.mounts ?? [])
       // This comes first, because a backup that restarts the containers would leave their hidden files behind unnoticed.
       const hidden = (await files.hiddenPaths?.(service, programs).unwrapOr([])) ?? []
       const unreadable = new Map<string, string>()
@@ -73,7 +73,7 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
       } = yield* withDatabases(sources, {previous, run, stops, onPaused}, (overlay) =>
         offer(context, {selection, roots, overlay}, use, unreadable),
       )
-      const warnings = [...((await files.warnings?.(service, programs)) ?? []), ...outside.warnings]
+      const warnings = (await files.warnings?.(service, programs)) ?? []
       const ignored = await ignoredExclusions(service, selection.paths, programs).unwrapOr([])
       const problems = [...hidden, ...moved.map((folder) => movedProblem(folder))]
       const checked = withTornStores(withProblems(merged(components, databases), problems), torn)

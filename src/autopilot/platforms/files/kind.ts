@@ -11,12 +11,6 @@ import type {Receipt} from '../../core/state/catalog-records.js'
 import type {ImageOf} from '../databases/restore.js'
 import type {OnRedirected} from './redirection.js'
 
-/** The parts of a service that are outside its files. The warnings say what could not be examined. */
-export interface LeftOut {
-  readonly components: readonly Component[]
-  readonly warnings: readonly string[]
-}
-
 type Step = (service: ServiceSettings, programs: Programs) => Promise<Result<void, Failure>>
 
 /** The steps that run before and after a restore in place writes the files. Each step is safe to repeat. */
@@ -94,7 +88,7 @@ export interface ServiceFiles {
   /** Returns the paths at which the application sees other files than the backup reads. */
   hiddenPaths?(service: ServiceSettings, programs: Programs): ResultAsync<readonly PathProblem[], Failure>
   /** Returns what a restore needs besides the files, and the backup does not contain. */
-  leftOut?(service: ServiceSettings, programs: Programs, isBackedUp: (path: string) => boolean): Promise<LeftOut>
+  leftOut?(service: ServiceSettings, programs: Programs, isBackedUp: (path: string) => boolean): Promise<Component[]>
   /** Tells which Compose services use the paths. `earlier` has the earlier backups, newest first. */
   usage?(service: ServiceSettings, earlier: readonly Receipt[], programs: Programs): ResultAsync<MountUsage, Failure>
   /** Returns the IDs of the service's containers, which may be paused to copy files that keep changing. */

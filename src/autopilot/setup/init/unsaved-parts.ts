@@ -161,7 +161,7 @@ async function ofApplications({programs, settings}: Autopilot): Promise<UnsavedP
     if (!service.backup || layout?.leftOut === undefined) continue
 
     const roots = (await layout.paths(service, programs)).unwrapOr([])
-    const {components} = await layout.leftOut(service, programs, backedUpTest(service, roots, settings.services))
+    const components = await layout.leftOut(service, programs, backedUpTest(service, roots, settings.services))
     for (const component of unsavedParts(components, service)) {
       const {leftOut = '', name, remedy} = component
       parts.push({

@@ -1,11 +1,11 @@
 /** What a Docker service needs besides its files, and no backup holds: images, and data in a container's own layer. */
 
+import type {Failure} from '../../../../domain/failure.js'
 import type {Programs} from '../../../core/programs/program.js'
 import type {RemoteHost} from '../../../core/programs/remote-host.js'
 import type {Component} from '../../../core/settings/component.js'
 import type {ServiceSettings} from '../../../core/settings/settings.js'
 import {IMAGE_PREFIX} from '../../../core/settings/stored-messages.js'
-import type {LeftOut} from '../../files/kind.js'
 import {readApplication, type Application} from '../application.js'
 import type {Container} from '../compose/types.js'
 import type {ImageSource} from '../image-identity.js'
@@ -23,20 +23,30 @@ export async function leftOutParts(
   service: ServiceSettings,
   programs: Programs,
   isBackedUp: (path: string) => boolean,
-): Promise<LeftOut> {
+): Promise<Component[]> {
   const application = await readApplication(service, programs)
-  if (application.isErr()) return {components: [], warnings: []}
+  if (application.isErr()) return []
 
   const {containers, host} = application.value
   const components = await unavailableImages(application.value, isBackedUp, programs)
-  const warnings: string[] = []
   for (const container of containers) {
     const found = await findLayerData(container, service.notBackedUp ?? [], {host, programs})
-    if (found.isOk()) components.push(...layerComponents(container, found.value, host))
-    else warnings.push(`cannot tell whether ${container.name} keeps data outside its mounts: ${found.error.message}`)
+    components.push(
+      ...(found.isOk() ? layerComponents(container, found.value, host) : [unreadLayer(container, found.error)]),
+    )
   }
 
-  return {components, warnings}
+  return components
+}
+
+/** A layer that cannot be read may hold anything, so it counts as left out. */
+function unreadLayer({name, service}: Container, {message}: Failure): Component {
+  return {
+    name: `${service ?? name}:layer`,
+    leftOut: `it is unknown whether the container keeps data outside its mounts: ${message}`,
+    remedy: 'let the login run docker diff and docker cp for the container, and back up again',
+    mayBeEmpty: true,
+  }
 }
 
 /** The images that a restore on another host could neither pull nor build. */

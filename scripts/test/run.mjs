@@ -76,7 +76,8 @@ const SUITES = {
   },
   project: () => mocha(filesOf('project'), {jobs: 1}),
   integration: () => mocha(shard(filesOf('integration'))),
-  smoke: () => systemTests(['--fgrep', SMOKE_TAG, ...containing(SMOKE_TAG, filesOf('system'))]),
+  // Six files share the cores, so a Docker test can take several minutes on a slow machine.
+  smoke: () => systemTests(['--timeout=15m', '--fgrep', SMOKE_TAG, ...containing(SMOKE_TAG, filesOf('system'))]),
 
   // The usual configuration loads the network guard, which allows only loopback.
   live() {

@@ -139,6 +139,33 @@ describeAsRoot('Docker applications as they were started', () => {
     expect(expectErr(started).message).to.contain(change)
   })
 
+  const SHELL_SETTINGS = [
+    ['ports', ['${VALUE:-0.0.0.0}:18080:80', '18081-18082:81-82/udp', '83', '[::1]:18084:84'], '127.0.0.1'],
+    ['user', '${VALUE:-0}:0', '1000'],
+    ['command', `sh -c 'echo "$$HOME" \${VALUE:-open}'`, 'hunter2'],
+    ['entrypoint', ['/busybox', '${VALUE:-true}'], 'false'],
+    ['labels', ['price=5$$', 'empty', 'login=${VALUE:-none}'], 'hunter2'],
+    ['network_mode', '${VALUE:-host}', 'none'],
+  ] as const
+  for (const [key, setting, value] of SHELL_SETTINGS) {
+    it(`refuses to recreate a container whose ${key} would lose a shell variable`, async () => {
+      const folder = at(`shell-${key}`)
+      write(`${folder}/compose.yaml`, {services: {web: service({[key]: setting})}})
+      const check = async () => checkRecreatable(expectOk(await readProject({path: folder}, programs)), programs)
+
+      compose(folder, 'up --no-start')
+      expectOk(await check())
+
+      compose(folder, 'up --no-start', [`VALUE=${value}`])
+      expect(expectErr(await check()).message)
+        .to.contain(`"${key}" of web would change, and depends on VALUE`)
+        .and.not.contain(value)
+
+      write(`${folder}/.env`, `VALUE=${value}\n`)
+      expectOk(await check())
+    })
+  }
+
   it('includes the siblings of a project, even if its files are gone', async () => {
     const folder = at('cloud')
     write(`${folder}/compose.yaml`, {services: {master: service({volumes: ['own:/data']})}, volumes: {own: {}}})

@@ -11,14 +11,14 @@ import {isKeptName} from '../image-names.js'
 import {parseComposeFile, variablesIn} from './config.js'
 import {filesToRead} from './invocations.js'
 import {containersOf, type ComposeProject} from './project.js'
+import {inspectedSchema, lostSettings} from './settings.js'
 import {isSystemPath, serviceMounts, type Container, type ServiceMount} from './types.js'
 
 const ANONYMOUS_VOLUME = /^[\da-f]{64}$/
 const TEXTS = `for file; do [ ! -f "$file" ] || head -c 1000000 -- "$file"; printf '\\0'; done`
-const environmentsSchema = z.array(z.nullable(z.array(z.string())))
 
 /**
- * Fails with `conflict` if `docker compose up` would change a container's mounts or drop an environment variable. For
+ * Fails with `conflict` if `docker compose up` would change a container's mounts or drop the value of a variable. For
  * example, the user may have run `DATA=/srv docker compose up`, and the autopilot cannot know that value of `DATA`.
  * @param movedImages the names in which containers differ from the files because the autopilot has changed a tag
  */
@@ -61,7 +61,7 @@ function refusal({host, invocation, name}: ComposeProject, change: string): Fail
 }
 
 /**
- * Lists the images and environment variables that would change if the containers were recreated. They can change if the
+ * Lists the images, environment variables and settings that would change if the containers were recreated. They can change if the
  * Compose files use a variable that was set only in the user's shell, and not in an env file.
  */
 function lostVariables(
@@ -74,31 +74,36 @@ function lostVariables(
     if (containers.length === 0) return ok([])
 
     const undefinedIn = yield* undefinedVariables(project, programs)
-    const args = ['container', 'inspect', '--format', '{{json .Config.Env}}', ...containers.map(({id}) => id)]
+    const args = ['container', 'inspect', ...containers.map(({id}) => id)]
     const printed = yield* await programs.run({command: 'docker', args, host: project.host})
-    const environments = yield* parseDockerJson(`[${printed.trim().split('\n').join(',')}]`, environmentsSchema)
+    const inspected = yield* parseDockerJson(printed, z.array(inspectedSchema))
     const changes = containers.flatMap((container, index) => {
       const service = project.services.find(({name}) => name === container.service)
-      if (service === undefined) return []
+      const actual = inspected[index]
+      if (service === undefined || actual === undefined) return []
 
-      const variables = (environments[index] ?? []).map((entry) => {
+      const variables = (actual.Config.Env ?? []).map((entry) => {
         const [key = ''] = entry.split('=', 1)
         const planned = service.environment?.get(key)
         if (planned === undefined || entry === key || entry === `${key}=${planned ?? ''}`) return undefined
         // If a Compose file lists an environment variable without a value, Compose takes the value from the shell.
-        return planned === null ? key : undefinedIn.get(`${service.name} ${key}`)
+        return planned === null ? key : undefinedIn.get(`${service.name} environment ${key}`)
       })
       const isExplained = isKeptName(container.imageName) || movedImages.includes(container.imageName)
       if (service.image !== undefined && service.image !== container.imageName && !isExplained) {
-        variables.push(undefinedIn.get(service.name))
+        variables.push(undefinedIn.get(`${service.name} image`))
       }
 
-      return variables
+      const lost = variables
         .filter((variable) => variable !== undefined)
-        .map(
-          (variable) =>
-            `${service.name} was started with a value for ${variable}, but no env file defines that variable`,
-        )
+        .map((variable) => `${service.name} was started with a value for ${variable}`)
+      // A blank setting falls back to that of the image, so a difference does not prove that the variable had a value.
+      for (const key of lostSettings(actual, service)) {
+        const variable = undefinedIn.get(`${service.name} ${key}`)
+        if (variable !== undefined) lost.push(`"${key}" of ${service.name} would change, and depends on ${variable}`)
+      }
+
+      return lost.map((change) => `${change}, but no env file defines that variable`)
     })
     return ok(changes)
   })
@@ -116,7 +121,7 @@ export function readProjectTexts({host, invocation}: ComposeProject, programs: P
 
 /**
  * Finds the variables that Compose files use but no env file defines. The map's key says where each variable is used:
- * `SERVICE` for a service's image name, or `SERVICE NAME` for its environment entry NAME.
+ * `SERVICE KEY` for a key such as `image`, or `SERVICE environment NAME` for the environment entry NAME.
  */
 function undefinedVariables(
   project: ComposeProject,
@@ -131,13 +136,18 @@ function undefinedVariables(
 
     const found = new Map<string, string | undefined>()
     for (const {text} of files) {
-      for (const [name, {environment, image}] of (await parseComposeFile(text))?.services ?? []) {
-        if (image !== undefined) found.set(name, firstUndefined(image))
+      for (const [name, service] of (await parseComposeFile(text))?.services ?? []) {
+        for (const [key, value] of Object.entries(service)) {
+          // A later file adds to a list or a map, and replaces any other value.
+          const earlier = typeof value === 'object' ? found.get(`${name} ${key}`) : undefined
+          found.set(`${name} ${key}`, firstUndefined(JSON.stringify(value)) ?? earlier)
+        }
 
+        const {environment} = service
         const entries = Array.isArray(environment)
           ? environment.map((entry) => [String(entry).split('=', 1)[0], entry])
           : Object.entries(Object(environment) as object)
-        for (const [key, value] of entries) found.set(`${name} ${String(key)}`, firstUndefined(value))
+        for (const [key, value] of entries) found.set(`${name} environment ${String(key)}`, firstUndefined(value))
       }
     }
 

@@ -32,6 +32,8 @@ export interface ComposeService {
    * shell.
    */
   readonly environment?: ReadonlyMap<string, string | null>
+  /** All keys of the service, as `docker compose config` prints them. They may contain secrets. */
+  readonly printed?: ReadonlyMap<string, unknown>
 }
 
 /** The options with which a Compose project is started. All paths are absolute paths on its host. */

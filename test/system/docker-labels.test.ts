@@ -146,17 +146,25 @@ describeAsRoot('Docker applications as they were started', () => {
     ['entrypoint', ['/busybox', '${VALUE:-true}'], 'false'],
     ['labels', ['price=5$$', 'empty', 'login=${VALUE:-none}'], 'hunter2'],
     ['network_mode', '${VALUE:-host}', 'none'],
+    ['devices', ['${VALUE:-/dev/null}:/dev/stick', '/dev/full'], '/dev/zero'],
+    ['cap_drop', ['${VALUE:-MKNOD}', 'cap_chown'], 'NET_RAW'],
+    ['cap_add', ['${VALUE:-SYS_ADMIN}'], 'CHOWN'],
+    ['privileged', '${VALUE:-true}', 'false'],
+    ['read_only', '${VALUE:-false}', 'true'],
+    ['networks', ['back'], 'private'],
   ] as const
   for (const [key, setting, value] of SHELL_SETTINGS) {
     it(`refuses to recreate a container whose ${key} would lose a shell variable`, async () => {
       const folder = at(`shell-${key}`)
-      write(`${folder}/compose.yaml`, {services: {web: service({[key]: setting})}})
+      const networks = key === 'networks' ? {back: {name: '${VALUE:-public}', internal: true}} : undefined
+      const web = service({...(networks && {network_mode: undefined}), [key]: setting})
+      write(`${folder}/compose.yaml`, {version: '3.8', services: {web}, networks})
       const check = async () => checkRecreatable(expectOk(await readProject({path: folder}, programs)), programs)
 
       compose(folder, 'up --no-start')
       expectOk(await check())
 
-      compose(folder, 'up --no-start', [`VALUE=${value}`])
+      compose(folder, 'up --no-start --force-recreate', [`VALUE=${value}`])
       expect(expectErr(await check()).message)
         .to.contain(`"${key}" of web would change, and depends on VALUE`)
         .and.not.contain(value)

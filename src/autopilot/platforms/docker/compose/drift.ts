@@ -135,8 +135,9 @@ function undefinedVariables(
       variablesIn(String(value)).find((variable) => !known.has(variable))
 
     const found = new Map<string, string | undefined>()
-    for (const {text} of files) {
-      for (const [name, service] of (await parseComposeFile(text))?.services ?? []) {
+    const parsed = await Promise.all(files.map(({text}) => parseComposeFile(text)))
+    for (const file of parsed) {
+      for (const [name, service] of file?.services ?? []) {
         for (const [key, value] of Object.entries(service)) {
           // A later file adds to a list or a map, and replaces any other value.
           const earlier = typeof value === 'object' ? found.get(`${name} ${key}`) : undefined
@@ -150,6 +151,10 @@ function undefinedVariables(
         for (const [key, value] of entries) found.set(`${name} environment ${String(key)}`, firstUndefined(value))
       }
     }
+
+    // A service names only the key of a network, whose definition may take its name from a variable.
+    const inNetworks = firstUndefined(JSON.stringify(parsed.map((file) => file?.networks)))
+    for (const {name} of project.services) found.set(`${name} networks`, found.get(`${name} networks`) ?? inNetworks)
 
     return ok(found)
   })

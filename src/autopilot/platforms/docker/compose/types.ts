@@ -27,6 +27,8 @@ export interface ComposeService {
   /** Maps each mount point in the container to its host path or volume name. */
   readonly mounts?: ReadonlyMap<string, string>
   readonly hasVolumesFrom?: boolean
+  /** Maps the name of each network to the service's fixed IPv4 address in it, or to an empty text. */
+  readonly networks?: ReadonlyMap<string, string>
   /**
    * The service's environment variables, which may contain secrets. A value is null if Compose would take it from the
    * shell.

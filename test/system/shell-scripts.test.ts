@@ -28,6 +28,19 @@ describe('shell scripts', () => {
     }
   })
 
+  for (const [port, isShare] of [
+    [2049, true],
+    [445, true],
+    [8080, false],
+  ] as const) {
+    it(`a server on port ${port} ${isShare ? 'makes' : 'does not make'} a guest a file server`, () => {
+      const {path} = embedded('.sh').find(({name}) => name.endsWith('find-package-manager.sh'))!
+      const serve = `net.createServer().listen(${port}, () => process.exit(child_process.spawnSync('sh', process.argv.slice(1), {stdio: 'inherit'}).status))`
+      const words = ['--map-root-user', '--net', process.execPath, '--eval', serve, path]
+      expect(execFileSync('unshare', words, {encoding: 'utf8'}).endsWith(' shares\n')).to.equal(isShare)
+    })
+  }
+
   it('an embedded script loses nothing but comments when it is sent @smoke', () => {
     const minified = (input: string) => execFileSync('shfmt', ['--posix', '--minify'], {input, encoding: 'utf8'})
     for (const {name, text} of embedded('.sh')) expect(minified(withoutComments(text)), name).to.equal(minified(text))

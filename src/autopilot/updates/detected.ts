@@ -4,7 +4,13 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {namedScript} from '../../domain/shell/script-name.js'
 import {shellScript} from '../../domain/shell/script.js'
 import {trimmedLines} from '../../domain/text/lines.js'
-import {OWN_GUEST, PACKAGE_MANAGERS, type Installer, type PackageManager} from '../core/settings/update.js'
+import {
+  NEEDS_OWN_KEY,
+  OWN_GUEST,
+  PACKAGE_MANAGERS,
+  type Installer,
+  type PackageManager,
+} from '../core/settings/update.js'
 import type {Execute, ProgramInstaller} from './installer.js'
 import findPackageManager from './scripts/find-package-manager.sh'
 
@@ -44,9 +50,11 @@ export function detectingInstaller(execute: Execute, create: (manager: PackageMa
 }
 
 function parseManager(output: string): Result<PackageManager, Failure> {
-  const [name, boot] = trimmedLines(output).at(-1)?.split(' ') ?? []
+  const [name, boot, role] = trimmedLines(output).at(-1)?.split(' ') ?? []
   // A rollback would stop the autopilot half-way, and rewind its state.
   if (boot === bootId()) return fail('refused', OWN_GUEST)
+  // A rollback would discard what its clients wrote. The API does not name the server of a share in a node's fstab.
+  if (role === 'shares') return fail('refused', `it runs an NFS or SMB server, ${NEEDS_OWN_KEY}`)
 
   const manager = PACKAGE_MANAGERS.find((known) => known === name)
   return manager === undefined ? fail('not-supported', 'it is not updated with apt, dnf or apk') : ok(manager)

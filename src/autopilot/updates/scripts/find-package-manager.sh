@@ -1,7 +1,7 @@
 # Finds the package manager that updates this system.
 #
 # Arguments: none
-# Output: one line with apt, dnf, apk or none, and the boot ID
+# Output: one line with apt, dnf, apk or none, the boot ID, and `shares` if an NFS or SMB server listens
 # Runs: in a guest as root
 
 has() {
@@ -21,4 +21,10 @@ else
   manager=none
 fi
 
-echo "$manager $(cat /proc/sys/kernel/random/boot_id 2>/dev/null)"
+# The ports 2049 and 445 in hexadecimal. The state 0A is LISTEN.
+role=
+if grep -qsE ':(0801|01BD) 0+:0000 0A ' /proc/net/tcp /proc/net/tcp6; then
+  role=shares
+fi
+
+echo "$manager $(cat /proc/sys/kernel/random/boot_id 2>/dev/null) $role"

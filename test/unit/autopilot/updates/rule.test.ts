@@ -48,7 +48,7 @@ describe('the rule for updates', () => {
     ])
   })
 
-  it('uses the package manager that a guest reports, and skips a guest without one', async () => {
+  it('uses the package manager that a guest reports, and skips a guest without one, and a file server', async () => {
     const installerFor = (answer: string) => {
       const execute = async () => ok(answer)
       return detectingInstaller(
@@ -60,6 +60,7 @@ describe('the rule for updates', () => {
     const alpine = installerFor('apk 1234\n')
     expect([expectOk(await alpine.whySkipped!()), alpine.isAllOrNothing?.()]).to.deep.equal([undefined, true])
     expect(expectOk(await installerFor('none 1234\n').whySkipped!())).to.equal('it is not updated with apt, dnf or apk')
+    expect(expectOk(await installerFor('apt 1234 shares\n').whySkipped!())).to.contain('it runs an NFS or SMB server')
   })
 
   it('the wizard asks about updates without a cluster, if it has a Docker host', () => {

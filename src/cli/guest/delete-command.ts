@@ -28,7 +28,9 @@ const deleteFlags = {
     description:
       'Delete only guests older than this duration, e.g. 2h. Skips guests not created by homelab, because their age is unknown.',
   }),
-  force: Flags.boolean({description: 'Wait for a running backup, and stop running guests before deleting them.'}),
+  force: Flags.boolean({
+    description: 'Wait for a running backup, stop running guests, and go on if another node is offline.',
+  }),
   purge: Flags.boolean({description: 'Also remove the guest from backup jobs, replication jobs and HA.'}),
   'unreferenced-disks': Flags.boolean({
     description: "Also delete disks that carry the guest's VMID but are not listed in its configuration.",
@@ -141,5 +143,10 @@ function deletedItems({backupJobs, disks, haState, replicationJobs}: DeletionPre
 }
 
 function optionsFrom(flags: DeleteFlags): DeletionOptions {
-  return {stopFirst: flags.force, purge: flags.purge, unreferencedDisks: flags['unreferenced-disks']}
+  return {
+    stopFirst: flags.force,
+    needsAllNodes: !flags.force,
+    purge: flags.purge,
+    unreferencedDisks: flags['unreferenced-disks'],
+  }
 }

@@ -16,7 +16,7 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {guestLabel, type GuestType} from '../../domain/guest.js'
 import {guestCommand} from '../../domain/guest/native-command.js'
 import {homelab, prose} from '../../domain/text/advice.js'
-import {VolumeUseService} from '../guest/volume-use.js'
+import {VolumeUseService, WAIT_FOR_NODE} from '../guest/volume-use.js'
 import {Service} from '../service.js'
 import {StorageCheck} from '../storage/check.js'
 import {
@@ -75,7 +75,7 @@ export class DiskReleaseService extends Service {
         yield* this.guards.notInSnapshots(guest, disk, what)
         // Proxmox VE only detaches a volume that belongs to another guest.
         const deleted = ownerOf(disk.volume) === guest.vmid ? [disk] : []
-        const warnings = yield* this.volumeUse.requireExclusive(guest, deleted, what)
+        const warnings = yield* this.volumeUse.requireExclusive(guest, deleted, what, {offlineHint: WAIT_FOR_NODE})
 
         const values = {delete: key, ...(type === 'qemu' && {force: true})}
         return ok({

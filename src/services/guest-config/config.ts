@@ -40,7 +40,7 @@ import {isGuestLockTimeout} from '../../repositories/failure.js'
 import {ConfigRepository, type PendingField} from '../../repositories/guest/config.js'
 import type {ConfigView} from '../../repositories/guest/guests.js'
 import {ReleaseGate} from '../access/release.js'
-import {VolumeUseService} from '../guest/volume-use.js'
+import {VolumeUseService, WAIT_FOR_NODE} from '../guest/volume-use.js'
 import {followingMigration} from '../lookup/follow-guest.js'
 import {guestChange, type GuestChange} from '../lookup/guests.js'
 import {NameConflicts, fallbackName} from '../lookup/namesakes.js'
@@ -317,7 +317,9 @@ export class ConfigService extends Service {
       .map(({key}) => key)
     const deleted = volumesToDelete(guest, values).filter(({key = ''}) => keys.includes(key))
     return this.volumeUse
-      .requireExclusive(guest, deleted, `remove ${keys.join(', ')} of ${guestLabel(guest)}`)
+      .requireExclusive(guest, deleted, `remove ${keys.join(', ')} of ${guestLabel(guest)}`, {
+        offlineHint: WAIT_FOR_NODE,
+      })
       .map((warnings) =>
         warnings.length === 0 ? delta : {...delta, warnings: [...(delta.warnings ?? []), ...warnings]},
       )

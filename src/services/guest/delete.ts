@@ -31,13 +31,15 @@ import {DeletionQueue} from './deletion-queue.js'
 import {PowerService} from './power.js'
 import {SeedImages} from './seed-images.js'
 import {startDeletion} from './start-deletion.js'
-import {VolumeUseService, type ReferenceCache} from './volume-use.js'
+import {VolumeUseService, WAIT_FOR_NODE, type ReferenceCache} from './volume-use.js'
 
 const BACKUP_POLL_MS = 1000
 
 export interface DeletionOptions extends DeletionChecks {
   /** Also delete disks with the guest's VMID that are not in its configuration. */
   readonly unreferencedDisks: boolean
+  /** True to refuse if the guests of an offline node may use a disk. By default, that is a warning. */
+  readonly needsAllNodes?: boolean
   /** True for the guest of a restore test. It is deleted even if other guests cannot be checked for shared disks. */
   readonly isTestGuest?: boolean
   /** Shared by the plans of one command that only deletes. */
@@ -221,12 +223,16 @@ export class DeleteService extends Service {
     guest: Guest,
     status: string,
     disks: readonly DeletedVolume[],
-    {isTestGuest = false, references}: DeletionOptions,
+    {isTestGuest = false, needsAllNodes, references}: DeletionOptions,
   ): ResultAsync<string[], Failure> {
+    const force = homelab`proxmox ${commandTopic(guest.type)} delete ${guest.vmid} --force`
     const check = (volumes: readonly DeletedVolume[]) =>
       this.volumeUse.requireExclusive(guest, volumes, `delete ${guestLabel(guest)}`, {
         areNew: isTestGuest,
         cache: references,
+        offlineHint: needsAllNodes
+          ? prose`${WAIT_FOR_NODE}. If none of its guests uses these disks: ${force}`
+          : undefined,
       })
     if (status === 'stopped') return check(disks)
     // A disk whose removal is pending appears only in the current configuration.

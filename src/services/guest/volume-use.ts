@@ -8,7 +8,7 @@ import {fail, failure, type Failure} from '../../domain/failure.js'
 import {hidesVariables} from '../../domain/guest-config/variables.js'
 import {guestLabel, guestOnNode, commandTopic, type Guest, type GuestOnNode} from '../../domain/guest.js'
 import {GUEST_CONTENT, hasGuestVolumes} from '../../domain/storage/content.js'
-import {homelab, joinProse, prose} from '../../domain/text/advice.js'
+import {homelab, joinProse, prose, type Prose} from '../../domain/text/advice.js'
 import {ConfigRepository} from '../../repositories/guest/config.js'
 import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
 import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
@@ -19,6 +19,8 @@ import {Service} from '../service.js'
 
 /** Maximum number of parallel requests to all nodes. */
 const PARALLEL = 16
+
+export const WAIT_FOR_NODE = 'Try again when that node is online'
 
 type Owner = Pick<Guest, 'node' | 'vmid'>
 
@@ -36,6 +38,17 @@ export interface VolumeUse {
   readonly users: readonly VolumeUser[]
   /** Guests whose configuration could not be read. */
   readonly unknown: readonly {readonly guest: Guest; readonly failure: Failure}[]
+}
+
+interface ExclusiveOptions {
+  /** True for the volumes of a test guest or a killed task, which no unreadable guest protects. */
+  readonly areNew?: boolean
+  readonly cache?: ReferenceCache | undefined
+  /**
+   * Makes the guests of an offline node a reason to refuse, with this advice. An operation that keeps the data, such as
+   * a move or a restore with its safety copy, only warns.
+   */
+  readonly offlineHint?: Prose | undefined
 }
 
 /**
@@ -183,14 +196,13 @@ export class VolumeUseService extends Service {
    * Checks that no other guest uses the volumes that an operation on `guest` deletes or renames. Fails with `refused`
    * if one does, or with the failure of a read if that guest may use them.
    * @param action for the message, e.g. `delete web (VM 101)`
-   * @param options.areNew true for the volumes of a test guest or a killed task, which no unreadable guest protects
-   * @returns warnings about the guests that were not checked. An offline node must not block a restore
+   * @returns warnings about the guests that were not checked
    */
   requireExclusive(
     guest: Guest,
     disks: readonly DeletedVolume[],
     action: string,
-    {areNew = false, cache}: {readonly areNew?: boolean; readonly cache?: ReferenceCache | undefined} = {},
+    {areNew = false, cache, offlineHint}: ExclusiveOptions = {},
   ): ResultAsync<string[], Failure> {
     const stored = disks.filter(({volume}) => parseStorageId(volume) !== undefined)
     const volumes = stored.map(({volume}) => volume)
@@ -211,10 +223,9 @@ export class VolumeUseService extends Service {
         })
       }
 
-      return ok([
-        ...offline.map((node) => `${node} is offline, so its guests were not checked for shared disks`),
-        ...unknown.map(notChecked),
-      ])
+      const skipped = offline.map((node) => `${node} is offline, so its guests were not checked for shared disks`)
+      if (offlineHint === undefined || skipped.length === 0) return ok([...skipped, ...unknown.map(notChecked)])
+      return fail('refused', `cannot ${action}: ${skipped[0]}`, {hint: offlineHint, details: {reason: 'use-unknown'}})
     })
   }
 }

@@ -68,6 +68,17 @@ describe('a volume that two guests have attached', () => {
     expect((await homelab.run('vm delete owner --yes', {exitCode: 7})).stderr).to.contain('could not be checked')
   })
 
+  it('a volume is not deleted while the node of the other VM is offline, except with --force', async () => {
+    await homelab.cluster.simulator.faults.add({kind: 'node-offline', node: 'pve2'})
+    await homelab.cluster.simulator.advance(120)
+    const refusal = async (line: string) => (await homelab.run(line, {exitCode: 8})).stderr
+    expect(await refusal('vm disk remove owner scsi0 --yes')).to.contain('pve2 is offline')
+    await homelab.run('vm disk detach owner scsi0')
+    expect(await refusal('vm config set owner --delete unused0 --yes')).to.contain('pve2 is offline')
+    expect(await refusal('vm delete owner --yes')).to.contain('vm delete 151 --force')
+    expect((await homelab.run('vm delete 151 --force --yes')).stderr).to.contain('were not checked')
+  })
+
   it('the owner can be deleted after the other VM has released the volume', async () => {
     await homelab.run('vm disk remove git scsi5 --yes')
     await homelab.run('vm delete owner --yes')

@@ -43,10 +43,12 @@ export class PoolWatch {
   /**
    * @param maxBytes the most that the task writes; 0 if that is unknown
    * @param reserveBytes the free space at which the task is stopped; 0 for never, and absent until that is decided
+   * @param yieldBytes the free space at which a task that fits alone is stopped if another restore is running
    */
   constructor(
     private readonly maxBytes: number,
     public reserveBytes?: number,
+    private readonly yieldBytes = 0,
   ) {}
 
   /** Records a reading. */
@@ -68,10 +70,17 @@ export class PoolWatch {
   }
 
   get isStoppable(): boolean {
+    // Frequent readings begin early enough to see the pool reach that level.
+    if (this.freeBytes < 3 * this.yieldBytes) return true
     return this.reserveBytes === undefined ? this.mayNotFit : this.reserveBytes > 0
   }
 
   get needsStop(): boolean {
     return this.freeBytes < (this.reserveBytes ?? 0)
+  }
+
+  /** False if the task began below that level, because it could not be stopped in time. */
+  get mustYield(): boolean {
+    return this.freeBytes < this.yieldBytes && this.peakBytes > this.yieldBytes
   }
 }

@@ -112,11 +112,18 @@ export class RestoreSpaceCheck extends Service {
       if (verdict.isErr()) return err(verdict.error)
 
       const {reserveBytes = 0, risk, writtenBytes} = verdict.value
-      volumes.push({storage, bytes: diskBytes, writtenBytes, reserveBytes})
+      volumes.push({storage, bytes: diskBytes, writtenBytes, reserveBytes, yieldBytes: this.yieldBytes(node)})
       if (risk !== undefined) warnings.push(`${risk}. ${POOL_RISK}`)
     }
 
     return ok({mayFill: warnings.length > 0, volumes, warnings})
+  }
+
+  /** Only a new guest gives way to another restore. A recovery has counted the data of all its guests. */
+  private yieldBytes(node: string): number {
+    const {kind, request, resources} = this.restore
+    const isExempt = request.overcommit === true || request.recovery !== undefined || isPuttingBack(this.restore)
+    return kind === 'in-place' || isExempt ? 0 : stopReserve(resources.nodes, node)
   }
 
   private async judge(pool: Pool): Promise<Result<Verdict, Failure>> {

@@ -3,6 +3,7 @@ import {importTargets} from '../../domain/device/disks.js'
 import type {FailureDetails} from '../../domain/failure-details.js'
 import {failure, hasTaskEnded, type Failure} from '../../domain/failure.js'
 import type {GuestType} from '../../domain/guest.js'
+import {RESTORE_TASKS} from '../../domain/restore-test/test-guest.js'
 import {POOL_FILLED, POOL_RISK, PoolWatch, stopReserve} from '../../domain/storage/pool-watch.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import {readUpid} from '../../domain/task/upid.js'
@@ -25,6 +26,8 @@ export interface WrittenVolume {
   readonly writtenBytes?: number | undefined
   /** The free space at which the task is stopped; 0 for never. By default, the first reading decides. */
   readonly reserveBytes?: number | undefined
+  /** The free space at which it is stopped if another restore runs on the node, whose data no check has counted. */
+  readonly yieldBytes?: number | undefined
 }
 
 /** What a task writes to the storages of one node. */
@@ -73,7 +76,7 @@ export class PoolGuard extends Service {
 
     for (const [storage, volumes] of Map.groupBy(writes.volumes, (volume) => volume.storage)) {
       const maxBytes = volumes.reduce((sum, {bytes = 0, writtenBytes = bytes}) => sum + writtenBytes, 0)
-      this.pools.set(storage, new PoolWatch(maxBytes, volumes[0]?.reserveBytes))
+      this.pools.set(storage, new PoolWatch(maxBytes, volumes[0]?.reserveBytes, volumes[0]?.yieldBytes))
     }
   }
 
@@ -169,10 +172,13 @@ export class PoolGuard extends Service {
   }
 
   private async stopIfNeeded(upid: string): Promise<void> {
-    const found = [...this.pools].find(([, pool]) => pool.needsStop)
+    const pools = [...this.pools]
+    const found = pools.find(([, pool]) => pool.needsStop) ?? pools.find(([, pool]) => pool.mustYield)
     if (found === undefined || this.shortage !== undefined) return
 
-    const [storage, {freeBytes}] = found
+    const [storage, {freeBytes, needsStop}] = found
+    if (!needsStop && !(await this.hasRival(upid))) return
+
     const stopped = await readUpid(upid).asyncAndThen((task) => this.taskList.stop(task))
     if (stopped.isOk()) {
       this.shortage = {storage, freeBytes}
@@ -181,6 +187,11 @@ export class PoolGuard extends Service {
       // Warnings are printed when the command ends, which is too late for this one.
       this.warn(text, this.options.onNote)
     }
+  }
+
+  private async hasRival(upid: string): Promise<boolean> {
+    const running = await this.taskList.list(this.writes.node, {source: 'active'}).unwrapOr([])
+    return running.some((task) => task.upid !== upid && Object.values<string>(RESTORE_TASKS).includes(task.type))
   }
 
   /**

@@ -163,6 +163,21 @@ describe('tasks that write to a thin pool', () => {
     expect(await lab.expectExit(8, 'backup restore shop --as copy --node pve1')).to.contain('was stopped')
   })
 
+  it('two restores that fit only one at a time do not fill the pool', async () => {
+    for (const guest of ['files', 'shop']) {
+      lab.editVolumes('thin', {used: 20 * GIB})
+      await lab.backUp(guest)
+    }
+
+    lab.leave(33)
+    const [{volume}] = JSON.parse((await lab.run('backup list shop --json')).stdout)
+    await lab.expectExit(0, `api post /nodes/pve1/qemu -d vmid=778 -d archive=${volume} -d storage=thin`)
+    expect(await lab.expectExit(8, COPY)).to.contain('was stopped')
+    await lab.clock.sleep(600_000)
+    expect(lab.restores()[0]).to.equal('OK')
+    expect(lab.minFreeBytes).to.be.above(0)
+  })
+
   it('a refusal names a storage that has enough space', async () => {
     await lab.backUp('files')
     lab.leave(3)

@@ -21,7 +21,7 @@ const SCENARIOS = {
       ['ssh', 'Bytes over SSH on an unchanged night', below(2, ' %')],
     ],
   },
-  changes: {
+  'small-changes': {
     run: files.changedNights,
     rows: [['upload', 'Cloud upload with 10,000 small files, 1 % changed', below(10, ' %')]],
   },

@@ -4,7 +4,7 @@ import {startCluster} from '../../helpers/proxmox/cluster.js'
 import {ResourceFolder, writesDuring} from '../../helpers/resources/resources.js'
 import {differencesBetween, rawCluster} from '../../helpers/resources/whole-cluster.js'
 
-/** Resources of every stage that depend on each other. */
+/** Resources of every stage that depend on each other. A new guest with rules may not start before the cluster's firewall. */
 const FILES = `
 - {kind: group, name: family}
 - {kind: user, name: ann@pve, groups: [family]}
@@ -19,10 +19,10 @@ const FILES = `
   node: pve1
   template: ubuntu-22.04
   pool: home
-  start: true
   disks: {scsi0: {size: 5GiB}, scsi1: {storage: files, size: 1GiB}}
   nets: {net0: {bridge: vmbr1, mac: 'BC:24:11:00:01:20'}}
   firewall: {enabled: true, rules: [{direction: in, action: ACCEPT, source: dc/office}]}
+- {kind: vm, name: app, node: pve1, template: ubuntu-22.04, nets: {net0: {bridge: vmbr1, mac: 'BC:24:11:00:01:21'}}, start: true}
 - {kind: vm, name: db, cores: 2, disks: {scsi0: {size: 65GiB, storage: files}}}
 - {kind: acl, name: /pool/home, groups: {family: [PVEVMUser]}}
 - {kind: backup-job, name: nightly, schedule: daily, storage: files, pool: home}

@@ -10,7 +10,8 @@ import {soakRounds} from '../helpers/rounds/soak.js'
 
 const SERVICES = 480
 const SECONDS = soakRounds(30)
-const MAX_MIB = 200
+/** Node.js 26 needs about 200 MiB for this many checks, even if no program floods it. */
+const MAX_MIB = 250
 const bin = fileURLToPath(new URL('../../bin/run.js', import.meta.url))
 
 /** Ways in which a server can hang after it has accepted a connection. */

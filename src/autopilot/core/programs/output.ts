@@ -6,6 +6,9 @@ import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {LIMITS} from '../../../domain/limits.js'
 import {formatSize} from '../../../domain/text/size.js'
+import {MIB} from '../../../domain/units.js'
+
+const PAUSE_PER_MIB_MS = 50
 
 export interface OutputUse {
   /** The program is stopped if it prints more. Default: `LIMITS.programOutputBytes`. */
@@ -28,7 +31,7 @@ export function receiveOutput(
   const parts: Buffer[] = []
   let left = mostBytes
   if (discardsOutput) {
-    stdout.resume()
+    discard(stdout)
   } else if (onLine === undefined) {
     stdout.on('data', (part: Buffer) => {
       left -= part.length
@@ -46,6 +49,19 @@ export function receiveOutput(
     left < 0
       ? fail('task-failed', `${command} printed more than ${formatSize(mostBytes)}`)
       : ok(Buffer.concat(parts).toString())
+}
+
+/** Reads at a limited rate. A program that prints without end would take a core, and over 100 MiB of buffers. */
+function discard(stdout: Readable): void {
+  let bytes = 0
+  stdout.on('data', ({length}: Buffer) => {
+    bytes += length
+    if (bytes < MIB) return
+
+    bytes = 0
+    stdout.pause()
+    setTimeout(() => stdout.resume(), PAUSE_PER_MIB_MS)
+  })
 }
 
 /** Like `receiveOutput`, for output that has already arrived. */

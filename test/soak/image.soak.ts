@@ -24,18 +24,20 @@ describeAsRoot('the container image', () => {
   after(() => docker.stop())
 
   it('backs up a folder and serves the dashboard without root, capabilities and a writable file system', async () => {
+    // Docker's own client has a folder named `config`.
+    const at = (name: string): string => docker.at(`mounts/${name}`)
     for (const [file, text] of Object.entries({
       'photos/cat.jpg': 'cat',
       'config/homelab-autopilot.yaml':
         '{backup: {root: /backups}, services: [{name: photos, type: generic, backup_paths: [/photos]}]}',
       'backups/.keep': '',
     })) {
-      fs.mkdirSync(path.dirname(docker.at(file)))
-      fs.writeFileSync(docker.at(file), text)
+      fs.mkdirSync(path.dirname(at(file)), {recursive: true})
+      fs.writeFileSync(at(file), text)
     }
 
     fs.chmodSync(docker.folder, 0o755)
-    execFileSync('chown', ['-R', '1000:1000', ...['photos', 'config', 'backups'].map((name) => docker.at(name))])
+    execFileSync('chown', ['-R', '1000:1000', at('')])
     const limits = [
       '--read-only',
       '--cap-drop=ALL',
@@ -44,7 +46,7 @@ describeAsRoot('the container image', () => {
       '--tmpfs=/var/tmp',
       '--network=host',
     ]
-    const volumes = ['config', 'photos', 'backups'].map((name) => `--volume=${docker.at(name)}:/${name}`)
+    const volumes = ['config', 'photos', 'backups'].map((name) => `--volume=${at(name)}:/${name}`)
     const health = ['--health-interval=1s', '--health-start-period=0s']
     const serve = ['autopilot', 'serve', '--listen', '127.0.0.1:8417']
     docker.run('docker', 'run', '--detach', '--name=lab', ...limits, ...volumes, ...health, 'homelab', ...serve)

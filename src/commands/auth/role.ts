@@ -77,7 +77,9 @@ export default class AuthRole extends PrivilegeCommand<SmallestRole> {
     const commandsFor = hasPool ? separateGrantCommands : grantCommands
     const commands = commandsFor(privileges, flags.name ?? 'homelab', grantee).map((line) => hints.adapt(line))
     if (grantee.kind === 'token') {
-      this.note('a token without privilege separation has the permissions of its user: grant the role with --user')
+      this.note(
+        'if the token has no privilege separation, it has the permissions of its user: then grant the role with --user',
+      )
     }
 
     for (const warning of warnings) await this.warning(warning)

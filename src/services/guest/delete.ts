@@ -231,7 +231,7 @@ export class DeleteService extends Service {
         areNew: isTestGuest,
         cache: references,
         offlineHint: needsAllNodes
-          ? prose`${WAIT_FOR_NODE}. If none of its guests uses these disks: ${force}`
+          ? prose`${WAIT_FOR_NODE}. If none of its guests uses a disk of ${guestLabel(guest)}: ${force}`
           : undefined,
       })
     if (status === 'stopped') return check(disks)

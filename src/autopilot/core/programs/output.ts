@@ -6,9 +6,6 @@ import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {LIMITS} from '../../../domain/limits.js'
 import {formatSize} from '../../../domain/text/size.js'
-import {MIB} from '../../../domain/units.js'
-
-const PAUSE_PER_MIB_MS = 50
 
 export interface OutputUse {
   /** The program is stopped if it prints more. Default: `LIMITS.programOutputBytes`. */
@@ -31,7 +28,7 @@ export function receiveOutput(
   const parts: Buffer[] = []
   let left = mostBytes
   if (discardsOutput) {
-    discard(stdout)
+    stdout.resume()
   } else if (onLine === undefined) {
     stdout.on('data', (part: Buffer) => {
       left -= part.length
@@ -49,19 +46,6 @@ export function receiveOutput(
     left < 0
       ? fail('task-failed', `${command} printed more than ${formatSize(mostBytes)}`)
       : ok(Buffer.concat(parts).toString())
-}
-
-/** Reads at a limited rate. A program that prints without end would take a core, and over 100 MiB of buffers. */
-function discard(stdout: Readable): void {
-  let bytes = 0
-  stdout.on('data', ({length}: Buffer) => {
-    bytes += length
-    if (bytes < MIB) return
-
-    bytes = 0
-    stdout.pause()
-    setTimeout(() => stdout.resume(), PAUSE_PER_MIB_MS)
-  })
 }
 
 /** Like `receiveOutput`, for output that has already arrived. */

@@ -1,6 +1,7 @@
 import {spawn, type ChildProcessWithoutNullStreams} from 'node:child_process'
 import {randomUUID} from 'node:crypto'
 import {once} from 'node:events'
+import {Readable} from 'node:stream'
 import {setTimeout as sleep} from 'node:timers/promises'
 import {err, ok, type Result} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
@@ -54,6 +55,8 @@ export interface Program {
   readonly cause?: RegExp
   /** Detaches the program from the terminal. Ctrl-C then reaches only the autopilot, which forwards it as SIGINT. */
   readonly withoutTerminal?: boolean
+  /** Sends stdout to /dev/null, because draining a flood takes over 100 MiB of buffers. Only for local programs. */
+  readonly discardsOutput?: boolean | undefined
 }
 
 /** A started program. The caller reads and writes its streams. */
@@ -303,14 +306,17 @@ export class Programs {
     // found and killed. ssh is not marked, because other programs share its background connection.
     const mark = isLimited && host === undefined ? {AUTOPILOT_PROGRAM: randomUUID()} : undefined
     const detached = isLimited || withoutTerminal
+    const isMuted = program.discardsOutput === true && host === undefined
     const child = spawn(file, words, {
       env: {...this.environment, LC_ALL: 'C', ...env, ...mark},
-      stdio: ['pipe', 'pipe', 'pipe'],
+      stdio: ['pipe', isMuted ? 'ignore' : 'pipe', 'pipe'],
       cwd,
       detached,
       killSignal: withoutTerminal ? 'SIGINT' : 'SIGTERM',
       ...(!isLimited && signal !== undefined && {signal}),
-    })
+    }) as ChildProcessWithoutNullStreams
+    if (isMuted) Object.defineProperty(child, 'stdout', {value: Readable.from([])})
+
     const {stdout} = child
     countOutput(stdout)
     countOutput(child.stderr)
@@ -420,7 +426,7 @@ export class Programs {
     const loginFailure = program.host && connections && (await this.#connect(program, program.host, connections))
     if (loginFailure !== undefined) return err(loginFailure)
 
-    const {ended, process: child, stop} = await this.start(program, true)
+    const {ended, process: child, stop} = await this.start({...program, discardsOutput: use.discardsOutput}, true)
     const output = receiveOutput(child.stdout, use, stop)
     child.stdin.end(input)
     const failed = failureOfProgram(program, await ended, accepted)

@@ -27,7 +27,10 @@ export const pruneFlags = {
     description:
       'Name of this set of files, which marks its guests. Default: derived from the absolute path of the files.',
   }),
-  'allow-no-backup': Flags.boolean({description: 'Delete guests even if they have no backup from the last 24 hours.'}),
+  'allow-no-backup': Flags.boolean({
+    description:
+      'Delete guests even if they have no backup from the last 24 hours, or if an offline node may use their disks.',
+  }),
 }
 
 /** Flags that change the plan, so `diff` takes them as well as `apply`. */

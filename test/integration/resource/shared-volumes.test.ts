@@ -79,6 +79,17 @@ describe('a volume that two guests have attached', () => {
     expect((await homelab.run('vm delete 151 --force --yes')).stderr).to.contain('were not checked')
   })
 
+  it('apply deletes no shared volume while the node of the other VM is offline, except with --allow-no-backup', async () => {
+    await homelab.cluster.simulator.faults.add({kind: 'node-offline', node: 'pve2'})
+    await homelab.cluster.simulator.advance(120)
+    const writes = await writesDuring(homelab.cluster, async () => {
+      const {output} = await homelab.run('apply -f cluster --yes', {exitCode: 8})
+      expect(output).to.contain('pve2 is offline').and.to.contain('vm delete 151 --force')
+    })
+    expect(writes).to.deep.equal([])
+    expect((await homelab.run('apply -f cluster --yes --allow-no-backup')).output).to.contain('were not checked')
+  })
+
   it('the owner can be deleted after the other VM has released the volume', async () => {
     await homelab.run('vm disk remove git scsi5 --yes')
     await homelab.run('vm delete owner --yes')

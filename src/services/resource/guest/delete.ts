@@ -36,8 +36,7 @@ export function assessDeletion(guest: Guest, change: Change, context: PlanContex
   return safeTry(async function* () {
     const config = yield* reader.pve.repository(GuestRepository).config(guest)
     yield* requireSameName(config, change, context)
-    const jobs = await reader.once(jobsOf)
-    const planned = await planDeletion(guest, jobs, reader.pve)
+    const planned = await planDeletion(guest, await reader.once(jobsOf), context)
     if (planned.isErr() && !isDeletedWithClones(planned.error, context)) return err(planned.error)
 
     const backup = yield* requireBackup(guest, config, context)
@@ -82,7 +81,7 @@ export function deleteGuest(guest: Guest, change: Change, context: WriteContext)
     }
 
     yield* assessDeletion(guest, change, context)
-    const plan = yield* planDeletion(guest, await reader.once(jobsOf), reader.pve)
+    const plan = yield* planDeletion(guest, await reader.once(jobsOf), context)
     yield* plan.apply(wait)
     return ok(undefined)
   })
@@ -102,10 +101,12 @@ export async function newestBackup(
 }
 
 /** Plans the deletion. Purges only if Proxmox VE requires it, because purging also edits backup jobs. */
-function planDeletion(guest: Guest, jobs: GuestJobs, pve: Pve) {
+function planDeletion(guest: Guest, jobs: GuestJobs, {allowNoBackup = false, reader}: PlanContext) {
   const isReplicated = jobs.replications?.some(({vmids}) => vmids.includes(guest.vmid)) === true
   const purge = isReplicated || guest.haState !== undefined
-  return pve.service(DeleteService).plan(guest, {stopFirst: true, purge, unreferencedDisks: false}, jobs)
+  // Whoever gives up the data of the disks need not wait for a node that is switched off.
+  const options = {stopFirst: true, purge, unreferencedDisks: false, needsAllNodes: !allowNoBackup}
+  return reader.pve.service(DeleteService).plan(guest, options, jobs)
 }
 
 /**

@@ -61,7 +61,7 @@ export class PoolWatch {
 
   /** True if the readings do not show that the data fits. */
   get mayNotFit(): boolean {
-    return this.freeBytes !== Infinity && (this.maxBytes || Infinity) > this.peakBytes
+    return this.freeBytes !== Infinity && !this.fitsBeside(0)
   }
 
   /** True if the task is worth a warning when nothing watches it. Disks of an unknown size are usually small images. */
@@ -79,8 +79,13 @@ export class PoolWatch {
     return this.freeBytes < (this.reserveBytes ?? 0)
   }
 
-  /** False if the task began below that level, because it could not be stopped in time. */
-  get mustYield(): boolean {
-    return this.freeBytes < this.yieldBytes && this.peakBytes > this.yieldBytes
+  /** True if the task must be stopped now, unless it fits beside the other restores. */
+  get mayYield(): boolean {
+    return this.freeBytes < this.yieldBytes
+  }
+
+  /** True if the pool can take the task's data and that of others. */
+  fitsBeside(otherBytes: number): boolean {
+    return (this.maxBytes || Infinity) + otherBytes <= this.peakBytes
   }
 }

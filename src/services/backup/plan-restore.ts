@@ -56,7 +56,7 @@ import {withMissingIsos} from './missing-isos.js'
 import {checkNotOwnConnection} from './own-connection.js'
 import type {PlacedRestore, PreparedRestore, GuestRestoreRequest, RestoreSpace} from './restore-request.js'
 import {withoutKeys} from './restore-route.js'
-import {isPuttingBack, needsOvercommit, RestoreSpaceCheck, uncheckedSpace} from './restore-space.js'
+import {checkRivals, isPuttingBack, needsOvercommit, RestoreSpaceCheck, uncheckedSpace} from './restore-space.js'
 import {RestoreVolumes} from './restore-volumes.js'
 import {targetFor, withRoute} from './routed-plan.js'
 import {earlierCopiesWarning, SafetyCopies} from './safety-copy.js'
@@ -294,6 +294,7 @@ export class RestorePreparation extends Service {
       const space = yield* fit.mapErr((failed) =>
         needsOvercommit(failed) || hasReason(failed, ['pool-full']) ? failed : cannotInPlace(target, failed.message),
       )
+      yield* await checkRivals(this.pve, node, space)
       // Proxmox VE allocates a container's new volumes before it deletes the old ones, and then writes the data.
       const allocated = target.type === 'lxc' && !isPuttingBack(base) ? plan.storages : []
       const full = await this.#reach.shortage(node, {storages: allocated, overcommit: true})

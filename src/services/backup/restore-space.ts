@@ -1,10 +1,13 @@
 import {err, ok, type Result} from 'neverthrow'
 import {amountText, dataNeed, formattingBytes, type DataNeed, type DataSize} from '../../domain/backup/data-size.js'
+import {erasedVolumes} from '../../domain/backup/volume-fates.js'
 import type {DeletedVolume} from '../../domain/device/deletion.js'
 import {parseStorageId} from '../../domain/device/disks.js'
 import type {FailureDetails} from '../../domain/failure-details.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
+import {GUEST_CONTENT} from '../../domain/storage/content.js'
 import {POOL_RISK, stopReserve} from '../../domain/storage/pool-watch.js'
+import {sentences} from '../../domain/text/advice.js'
 import {formatSize} from '../../domain/text/size.js'
 import {GIB} from '../../domain/units.js'
 import type {Pve} from '../../repositories/pve.js'
@@ -12,6 +15,7 @@ import {NodeStorageRepository, type StorageState} from '../../repositories/stora
 import {Service} from '../service.js'
 import {insufficientSpace, isThick, StorageCheck} from '../storage/check.js'
 import {NO_SPACE_HINT, type TaskWrites, type WrittenVolume} from '../storage/pool-guard.js'
+import {RunningRestores, waitForRivals} from '../storage/running-restores.js'
 import {readDataSize} from './data-size.js'
 import {recreateHint} from './in-place.js'
 import type {PreparedRestore, RestoreSpace} from './restore-request.js'
@@ -48,6 +52,12 @@ export function isPuttingBack({backup, kind, request}: Restore): boolean {
   return request.isRollback === true || (backup.safetyCopy === true && kind !== 'copy')
 }
 
+/** True if a restore never gives way to another. A recovery has counted the data of all its guests. */
+function hasPriority(restore: Restore): boolean {
+  const {overcommit, recovery} = restore.request
+  return overcommit === true || recovery !== undefined || isPuttingBack(restore)
+}
+
 /** True for a refusal that `--overcommit` overrides. */
 export function needsOvercommit({details}: Failure): boolean {
   return details?.needsOvercommit === true
@@ -68,6 +78,41 @@ export function restoreWrites(prepared: PreparedRestore): TaskWrites {
     neverStops: isPuttingBack(prepared),
     isStoppedByCaller: request.isIsolatedLater === true,
   }
+}
+
+/** Refuses a restore in place that may not fit beside the restores that are running, because it cannot be stopped. */
+export async function checkRivals(pve: Pve, node: string, {volumes}: RestoreSpace): Promise<Result<void, Failure>> {
+  for (const {bytes = 0, rivalNodes = [], storage, writtenBytes = bytes} of volumes) {
+    const rivals = await pve.service(RunningRestores).into(storage, rivalNodes)
+    if (rivals === undefined) continue
+
+    const states = await pve.repository(NodeStorageRepository).list(node, GUEST_CONTENT).unwrapOr([])
+    const freeBytes = states.find((state) => state.storage === storage)?.freeBytes ?? 0
+    if ((writtenBytes || Infinity) + rivals.bytes <= freeBytes) continue
+
+    const state = `storage "${storage}" has ${formatSize(freeBytes)} free on node ${node}`
+    return fail('no-capacity', `${state}, which may not be enough while another restore writes to it`, {
+      hint: sentences(waitForRivals(rivals), `${RESTORE_ANYWAY}, add --overcommit`),
+      details: {reason: 'storage-full', storage, node, freeBytes},
+    })
+  }
+
+  return ok()
+}
+
+/** Repeats the checks of a restore in place, because others may have written during the confirmation or the safety copy. */
+export async function recheckSpace(pve: Pve, prepared: PreparedRestore): Promise<Result<void, Failure>> {
+  if (hasPriority(prepared)) return ok()
+
+  const {node, space: planned, volumes} = prepared
+  const space = await new RestoreSpaceCheck(pve, prepared, erasedVolumes(volumes)).check(node)
+  if (space.isErr()) return err(space.error)
+  if (planned.mayFill || !space.value.mayFill) return checkRivals(pve, node, space.value)
+
+  return fail('no-capacity', `nothing was restored: ${String(space.value.warnings[0])}`, {
+    hint: `Free up space. ${RESTORE_ANYWAY}, add --overcommit`,
+    details: {reason: 'storage-full', node},
+  })
 }
 
 /**
@@ -112,18 +157,24 @@ export class RestoreSpaceCheck extends Service {
       if (verdict.isErr()) return err(verdict.error)
 
       const {reserveBytes = 0, risk, writtenBytes} = verdict.value
-      volumes.push({storage, bytes: diskBytes, writtenBytes, reserveBytes, yieldBytes: this.yieldBytes(node)})
+      volumes.push({storage, bytes: diskBytes, writtenBytes, reserveBytes, ...this.givingWay(state, node)})
       if (risk !== undefined) warnings.push(`${risk}. ${POOL_RISK}`)
     }
 
     return ok({mayFill: warnings.length > 0, volumes, warnings})
   }
 
-  /** Only a new guest gives way to another restore. A recovery has counted the data of all its guests. */
-  private yieldBytes(node: string): number {
-    const {kind, request, resources} = this.restore
-    const isExempt = request.overcommit === true || request.recovery !== undefined || isPuttingBack(this.restore)
-    return kind === 'in-place' || isExempt ? 0 : stopReserve(resources.nodes, node)
+  /** A new guest gives way to other restores while it runs, and a restore in place before it begins. */
+  private givingWay(state: StorageState, node: string): Pick<WrittenVolume, 'rivalNodes' | 'yieldBytes'> {
+    const {kind, resources} = this.restore
+    if (hasPriority(this.restore) || isThick(state)) return {}
+
+    const rivalNodes = state.shared ? this.onlineNodes : [node]
+    return kind === 'in-place' ? {rivalNodes} : {rivalNodes, yieldBytes: stopReserve(resources.nodes, node)}
+  }
+
+  private get onlineNodes(): string[] {
+    return this.restore.resources.nodes.filter(({status}) => status === 'online').map(({node}) => node)
   }
 
   private async judge(pool: Pool): Promise<Result<Verdict, Failure>> {
@@ -196,9 +247,8 @@ export class RestoreSpaceCheck extends Service {
   }
 
   private readSize(): Promise<DataSize | undefined> {
-    const {backup, resources} = this.restore
-    const online = resources.nodes.filter(({status}) => status === 'online').map(({node}) => node)
-    return readDataSize(this.pve, backup, backup.shared ? online : [backup.node])
+    const {backup} = this.restore
+    return readDataSize(this.pve, backup, backup.shared ? this.onlineNodes : [backup.node])
   }
 
   private isRefused(pool: Pool, need: DataNeed): boolean {

@@ -44,7 +44,7 @@ import {
 } from './restore-failures.js'
 import type {PreparedRestore, GuestRestoreRequest} from './restore-request.js'
 import {restoreArgv} from './restore-route.js'
-import {restoreWrites} from './restore-space.js'
+import {recheckSpace, restoreWrites} from './restore-space.js'
 import {RestoreVolumes, unplannedDisks} from './restore-volumes.js'
 import {startAsRoot} from './root-restore.js'
 import {SafetyCopies} from './safety-copy.js'
@@ -222,9 +222,14 @@ export class BackupRestoreService extends Service {
     if (safety.isErr()) return err(await this.restartAfterFailure(safety.error, target, running, waitOptions))
 
     const copy = safety.value
+    const room = await recheckSpace(this.pve, prepared)
     if (waitOptions.signal?.aborted === true) {
       const failed = withKeptCopy(failure('interrupted', 'interrupted; nothing was restored'), copy)
       return err(await this.restartAfterFailure(failed, target, running, waitOptions))
+    }
+
+    if (room.isErr()) {
+      return err(await this.restartAfterFailure(withKeptCopy(room.error, copy), target, running, waitOptions))
     }
 
     const sent = await this.send(await this.withLateUid(prepared, target), target.vmid, waitOptions)

@@ -3,7 +3,6 @@ import {importTargets} from '../../domain/device/disks.js'
 import type {FailureDetails} from '../../domain/failure-details.js'
 import {failure, hasTaskEnded, type Failure} from '../../domain/failure.js'
 import type {GuestType} from '../../domain/guest.js'
-import {RESTORE_TASKS} from '../../domain/restore-test/test-guest.js'
 import {POOL_FILLED, POOL_RISK, PoolWatch, stopReserve} from '../../domain/storage/pool-watch.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import {readUpid} from '../../domain/task/upid.js'
@@ -16,6 +15,7 @@ import {Service} from '../service.js'
 import {TaskService} from '../task/tasks.js'
 import {isThick} from './check.js'
 import {KilledTaskCleanup} from './killed-task.js'
+import {RunningRestores, waitForRivals, type Rivals} from './running-restores.js'
 
 /** A volume that a task fills with data. */
 export interface WrittenVolume {
@@ -26,8 +26,17 @@ export interface WrittenVolume {
   readonly writtenBytes?: number | undefined
   /** The free space at which the task is stopped; 0 for never. By default, the first reading decides. */
   readonly reserveBytes?: number | undefined
-  /** The free space at which it is stopped if another restore runs on the node, whose data no check has counted. */
+  /** The free space at which it is stopped if it does not fit beside other restores, whose data no check has counted. */
   readonly yieldBytes?: number | undefined
+  /** The nodes whose restores count for that. */
+  readonly rivalNodes?: readonly string[] | undefined
+}
+
+/** Why a task is stopped. */
+interface Shortage {
+  readonly storage: string
+  readonly freeBytes: number
+  readonly rivals?: Rivals
 }
 
 /** What a task writes to the storages of one node. */
@@ -63,8 +72,7 @@ export class PoolGuard extends Service {
   private readonly pools = new Map<string, PoolWatch>()
   private readonly warnings = new Set<string>()
   private nextReadMs = 0
-  /** Why the task was stopped. */
-  private shortage: {readonly storage: string; readonly freeBytes: number} | undefined
+  private shortage: Shortage | undefined
 
   constructor(
     pve: Pve,
@@ -172,26 +180,32 @@ export class PoolGuard extends Service {
   }
 
   private async stopIfNeeded(upid: string): Promise<void> {
-    const pools = [...this.pools]
-    const found = pools.find(([, pool]) => pool.needsStop) ?? pools.find(([, pool]) => pool.mustYield)
-    if (found === undefined || this.shortage !== undefined) return
-
-    const [storage, {freeBytes, needsStop}] = found
-    if (!needsStop && !(await this.hasRival(upid))) return
+    const shortage = this.shortage === undefined ? await this.findShortage(upid) : undefined
+    if (shortage === undefined) return
 
     const stopped = await readUpid(upid).asyncAndThen((task) => this.taskList.stop(task))
     if (stopped.isOk()) {
-      this.shortage = {storage, freeBytes}
+      this.shortage = shortage
     } else {
-      const text = `${this.label(storage)} is almost full, but the task cannot be stopped: ${stopped.error.message}`
+      const text = `${this.label(shortage.storage)} is almost full, but the task cannot be stopped: ${stopped.error.message}`
       // Warnings are printed when the command ends, which is too late for this one.
       this.warn(text, this.options.onNote)
     }
   }
 
-  private async hasRival(upid: string): Promise<boolean> {
-    const running = await this.taskList.list(this.writes.node, {source: 'active'}).unwrapOr([])
-    return running.some((task) => task.upid !== upid && Object.values<string>(RESTORE_TASKS).includes(task.type))
+  private async findShortage(upid: string): Promise<Shortage | undefined> {
+    const {volumes} = this.writes
+    for (const [storage, pool] of this.pools) {
+      const {freeBytes} = pool
+      if (pool.needsStop) return {storage, freeBytes}
+      if (!pool.mayYield || volumes === 'unknown') continue
+
+      const nodes = volumes.find((volume) => volume.storage === storage)?.rivalNodes ?? []
+      const rivals = await this.pve.service(RunningRestores).into(storage, nodes, upid)
+      if (rivals !== undefined && !pool.fitsBeside(rivals.bytes)) return {storage, freeBytes, rivals}
+    }
+
+    return undefined
   }
 
   /**
@@ -228,13 +242,13 @@ export class PoolGuard extends Service {
   private stoppedFailure(what: string, failed: Failure): Failure {
     if (this.shortage === undefined) return failed
 
-    const {freeBytes, storage} = this.shortage
+    const {freeBytes, rivals, storage} = this.shortage
     const {details, taskLog: _log, ...rest} = failed
     return {
       ...rest,
       kind: 'no-capacity',
       message: `${what} was stopped: ${this.label(storage)} had only ${formatSize(freeBytes)} free`,
-      hint: NO_SPACE_HINT,
+      hint: rivals === undefined ? NO_SPACE_HINT : waitForRivals(rivals),
       details: {...details, reason: 'storage-full', storage, freeBytes},
     }
   }

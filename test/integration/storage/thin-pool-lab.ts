@@ -4,7 +4,7 @@ import {GIB} from '../../../src/domain/units.js'
 import {demo} from '../../../src/simulator/fixtures/demo.js'
 import {setOptions} from '../../../src/simulator/guest/guests.js'
 import {volumeKey, type VolumeRecord} from '../../../src/simulator/kernel/state.js'
-import {Figures} from '../../../src/simulator/views/node-figures.js'
+import {Figures, isShared} from '../../../src/simulator/views/node-figures.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 import type {RunningCommand} from '../../helpers/cli/run-command.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
@@ -23,7 +23,7 @@ export class ThinPoolLab {
   /** The least free space since `leave`. */
   minFreeBytes = Infinity
   /** Called whenever time has passed. */
-  onTick = (): void => {}
+  onTick = (): unknown => undefined
   #pool = {storage: 'thin', node: 'pve1'}
 
   private constructor(readonly cluster: TestCluster) {}
@@ -55,7 +55,7 @@ export class ThinPoolLab {
 
       await this.cluster.simulator.advance(milliseconds / 1000)
       this.minFreeBytes = Math.min(this.minFreeBytes, this.freeBytes)
-      this.onTick()
+      await this.onTick()
     },
   }
 
@@ -106,8 +106,9 @@ export class ThinPoolLab {
   leave(freeGib: number, {node = 'pve1', storage = 'thin'} = {}): void {
     this.#pool = {storage, node}
     const storages = this.cluster.simulator.world.store.of('storages')
-    const others = storages.get(storage)?.filled?.[node] ?? 0
-    storages.update(storage, {filled: {[node]: others + this.freeBytes - freeGib * GIB}})
+    const key = isShared(storages.get(storage)!) ? '' : node
+    const others = storages.get(storage)?.filled?.[key] ?? 0
+    storages.update(storage, {filled: {[key]: others + this.freeBytes - freeGib * GIB}})
     this.minFreeBytes = this.freeBytes
   }
 
@@ -124,6 +125,17 @@ export class ThinPoolLab {
   restores(): (string | undefined)[] {
     const tasks = [...this.cluster.simulator.world.store.of('tasks').values()]
     return tasks.filter(({type}) => type.endsWith('restore')).map(({status}) => status)
+  }
+
+  /** Acts once, as soon as a task of this type runs. The command's clock stands still meanwhile. */
+  whenTask(type: string, act: () => Promise<unknown>): void {
+    this.onTick = async () => {
+      const tasks = [...this.cluster.simulator.world.store.of('tasks').values()]
+      if (!tasks.some((task) => task.type === type && task.status === undefined)) return
+
+      this.onTick = () => {}
+      await act()
+    }
   }
 
   /** Acts once, as soon as the first restore task has a status. */

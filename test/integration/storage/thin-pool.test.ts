@@ -163,19 +163,102 @@ describe('tasks that write to a thin pool', () => {
     expect(await lab.expectExit(8, 'backup restore shop --as copy --node pve1')).to.contain('was stopped')
   })
 
-  it('two restores that fit only one at a time do not fill the pool', async () => {
-    for (const guest of ['files', 'shop']) {
-      lab.editVolumes('thin', {used: 20 * GIB})
-      await lab.backUp(guest)
+  describe('beside another restore', () => {
+    const IN_PLACE = 'backup restore files --in-place --yes'
+    let archive: string
+
+    async function prepare(dataGib: number, freeGib: number): Promise<void> {
+      for (const guest of ['files', 'shop']) {
+        lab.editVolumes('thin', {used: dataGib * GIB})
+        await lab.backUp(guest)
+      }
+
+      lab.leave(freeGib)
+      archive = JSON.parse((await lab.run('backup list shop --json')).stdout)[0].volume
     }
 
-    lab.leave(33)
-    const [{volume}] = JSON.parse((await lab.run('backup list shop --json')).stdout)
-    await lab.expectExit(0, `api post /nodes/pve1/qemu -d vmid=778 -d archive=${volume} -d storage=thin`)
-    expect(await lab.expectExit(8, COPY)).to.contain('was stopped')
-    await lab.clock.sleep(600_000)
-    expect(lab.restores()[0]).to.equal('OK')
-    expect(lab.minFreeBytes).to.be.above(0)
+    /** Restores `shop` as another client would. */
+    const startOther = (storage = 'thin', node = 'pve1') =>
+      lab.expectExit(0, `api post /nodes/${node}/qemu -d vmid=778 -d archive=${archive} -d storage=${storage}`)
+
+    async function expectOtherToEnd(): Promise<void> {
+      await lab.clock.sleep(600_000)
+      expect(lab.restores()[0]).to.equal('OK')
+      expect(lab.minFreeBytes).to.be.above(0)
+    }
+
+    for (const [where, dataGib, freeGib] of [
+      ['above', 20, 33],
+      ['inside', 3, 4.5],
+    ] as const) {
+      it(`a new guest that begins ${where} the reserve is stopped if only one fits`, async () => {
+        await prepare(dataGib, freeGib)
+        await startOther()
+        expect(await lab.expectExit(8, COPY)).to.match(/was stopped[^]*task wait .*:qmrestore:778:/)
+        await expectOtherToEnd()
+      })
+    }
+
+    it('a new guest is not stopped for a restore to another storage', async () => {
+      await prepare(3, 4.5)
+      await startOther('local-lvm')
+      await lab.expectExit(0, COPY)
+    })
+
+    it('a restore in place changes nothing if only one fits', async () => {
+      await prepare(20, 33)
+      await startOther()
+      expect(await lab.expectExit(8, IN_PLACE)).to.match(/task wait .*:qmrestore:778:[^]*--overcommit/)
+      await expectOtherToEnd()
+      expect(lab.restores()).to.have.length(1)
+      expect(JSON.parse((await lab.run('backup list files --json')).stdout)).to.have.length(1)
+    })
+
+    it('a restore in place is refused if the other begins during its safety copy', async () => {
+      await prepare(20, 33)
+      await lab.expectExit(0, 'lxc start files')
+      lab.whenTask('vzdump', () => startOther())
+      expect(await lab.expectExit(8, `${IN_PLACE} --stop`)).to.contain('is running again')
+      await expectOtherToEnd()
+      expect(lab.restores()).to.have.length(1)
+    })
+
+    it('a restore in place is refused if the other has taken the space during its safety copy', async () => {
+      await prepare(20, 33)
+      lab.whenTask('vzdump', async () => {
+        await startOther()
+        await lab.cluster.simulator.advance(600)
+      })
+      expect(await lab.expectExit(8, IN_PLACE)).to.contain('may fill up')
+      expect(lab.restores()).to.deep.equal(['OK'])
+    })
+
+    it('of two restores in place that begin together and fit only one at a time, one is refused', async () => {
+      await prepare(20, 33)
+      const outcomes = await Promise.all([lab.run(IN_PLACE), lab.run('backup restore shop --in-place --yes')])
+      expect(outcomes.map(({exitCode}) => exitCode)).to.have.members([0, 8])
+      expect(lab.restores()).to.deep.equal(['OK'])
+      expect(lab.minFreeBytes).to.be.above(0)
+    })
+
+    it('a restore in place counts a restore that another node runs on a shared storage', async () => {
+      await prepare(20, 33)
+      await lab.expectExit(0, 'lxc disk move files rootfs nas --delete-source')
+      lab.leave(33, {storage: 'nas'})
+      await startOther('nas', 'pve2')
+      expect(await lab.expectExit(8, `${IN_PLACE} --storage nas`)).to.contain('UPID:pve2:')
+    })
+
+    for (const [freeGib, flag] of [
+      [70, ''],
+      [45, ' --overcommit'],
+    ] as const) {
+      it(`a restore in place goes ahead with ${freeGib} GiB free${flag}`, async () => {
+        await prepare(20, freeGib)
+        await startOther()
+        await lab.expectExit(0, IN_PLACE + flag)
+      })
+    }
   })
 
   it('a refusal names a storage that has enough space', async () => {

@@ -6,6 +6,7 @@ import type {Guest, GuestType} from '../../../../src/domain/guest.js'
 import {EntryRepository} from '../../../../src/repositories/entry.js'
 import {GuestRepository, NewGuestRepository} from '../../../../src/repositories/guest/guests.js'
 import {TaskRepository} from '../../../../src/repositories/node/tasks.js'
+import {NodeStorageRepository} from '../../../../src/repositories/storage/node-storages.js'
 import {RestorePreparation} from '../../../../src/services/backup/plan-restore.js'
 import type {PreparedRestore, GuestRestoreRequest} from '../../../../src/services/backup/restore-request.js'
 import {BackupRestoreService} from '../../../../src/services/backup/restore.js'
@@ -100,6 +101,7 @@ async function restore(
   const exitStatus = fails.task?.message ?? 'OK'
   pve.stub(TaskRepository).status.callsFake(() => okAsync({running: false, exitStatus, startedAt: new Date(0)}))
   pve.stub(EntryRepository).list.returns(okAsync([]))
+  pve.stub(NodeStorageRepository).list.returns(okAsync([]))
   const guests = pve.stub(GuestRepository)
   guests.config.callsFake(() => ('kind' in config ? errAsync(config as Failure) : okAsync(config)))
   guests.status.callsFake(() => okAsync(status))

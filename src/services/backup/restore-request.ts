@@ -69,6 +69,8 @@ export interface GuestRestoreRequest extends Pick<NodeRequirements, 'memoryCeili
 export interface RestoreSpace {
   /** True if the restore goes ahead although a storage may fill up. */
   readonly mayFill: boolean
+  /** Why, if the figures of a storage show it. */
+  readonly risk?: string | undefined
   /** What `PoolGuard` watches. */
   readonly volumes: readonly WrittenVolume[]
   readonly warnings: readonly Prose[]

@@ -90,11 +90,14 @@ export async function checkRivals(pve: Pve, node: string, {volumes}: RestoreSpac
     const freeBytes = states.find((state) => state.storage === storage)?.freeBytes ?? 0
     if ((writtenBytes || Infinity) + rivals.bytes <= freeBytes) continue
 
-    const state = `storage "${storage}" has ${formatSize(freeBytes)} free on node ${node}`
-    return fail('no-capacity', `${state}, which may not be enough while another restore writes to it`, {
-      hint: sentences(waitForRivals(rivals), `${RESTORE_ANYWAY}, add --overcommit`),
-      details: {reason: 'storage-full', storage, node, freeBytes},
-    })
+    return fail(
+      'no-capacity',
+      `another restore is writing to storage "${storage}", which may not have space for both`,
+      {
+        hint: sentences(waitForRivals(rivals), `${RESTORE_ANYWAY}, add --overcommit`),
+        details: {reason: 'storage-full', storage, node},
+      },
+    )
   }
 
   return ok()
@@ -107,9 +110,12 @@ export async function recheckSpace(pve: Pve, prepared: PreparedRestore): Promise
   const {node, space: planned, volumes} = prepared
   const space = await new RestoreSpaceCheck(pve, prepared, erasedVolumes(volumes)).check(node)
   if (space.isErr()) return err(space.error)
-  if (planned.mayFill || !space.value.mayFill) return checkRivals(pve, node, space.value)
 
-  return fail('no-capacity', `nothing was restored: ${String(space.value.warnings[0])}`, {
+  // If the storage cannot be read this time, the earlier reading stands.
+  const {risk} = space.value
+  if (planned.mayFill || risk === undefined) return checkRivals(pve, node, planned)
+
+  return fail('no-capacity', `nothing was restored: ${risk}`, {
     hint: `Free up space. ${RESTORE_ANYWAY}, add --overcommit`,
     details: {reason: 'storage-full', node},
   })
@@ -138,6 +144,7 @@ export class RestoreSpaceCheck extends Service {
     const states = await this.pve.repository(NodeStorageRepository).list(node, content).unwrapOr([])
     const volumes: WrittenVolume[] = []
     const warnings: string[] = []
+    const risks: string[] = []
     for (const {bytes = 0, storage} of plan.storages) {
       const state = states.find((candidate) => candidate.storage === storage)
       if (state?.freeBytes === undefined) {
@@ -158,10 +165,11 @@ export class RestoreSpaceCheck extends Service {
 
       const {reserveBytes = 0, risk, writtenBytes} = verdict.value
       volumes.push({storage, bytes: diskBytes, writtenBytes, reserveBytes, ...this.givingWay(state, node)})
-      if (risk !== undefined) warnings.push(`${risk}. ${POOL_RISK}`)
+      if (risk !== undefined) risks.push(risk)
     }
 
-    return ok({mayFill: warnings.length > 0, volumes, warnings})
+    warnings.push(...risks.map((risk) => `${risk}. ${POOL_RISK}`))
+    return ok({mayFill: warnings.length > 0, risk: risks[0], volumes, warnings})
   }
 
   /** A new guest gives way to other restores while it runs, and a restore in place before it begins. */

@@ -16,7 +16,7 @@ export function waitForRivals({upid}: Rivals): Prose {
   return prose`Try again when the other restore has ended: ${homelab`proxmox task wait ${upid}`}`
 }
 
-/** Finds the restores that compete for a thin storage, whoever has started them. */
+/** Finds the restores that compete for a thin storage, including those of other clients. */
 export class RunningRestores extends Service {
   /**
    * @param nodes the nodes that write to this storage

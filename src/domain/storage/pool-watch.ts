@@ -9,6 +9,9 @@ const ASSUMED_MEMORY_BYTES = 16 * GIB
 const USUAL_IMAGE_BYTES = 4 * GIB
 /** A smaller loss of free space is the everyday writing of other guests. */
 const NOISE_BYTES = 16 * MIB
+/** A pool with more free space than both limits is not worth the requests that look for other tasks. */
+const FEW_TASKS = 4
+const FILLING_SHARE = 0.9
 
 /** Follows a sentence about a thin storage. */
 export const POOL_RISK = 'If it fills up, all guests on it stop working'
@@ -38,17 +41,19 @@ export class PoolWatch {
   hasFilled = false
   /** The last reading; infinite before the first. */
   freeBytes = Infinity
+  /** The size of each other task that was seen, by UPID. One that has ended has still taken its space. */
+  readonly rivals = new Map<string, number>()
   private peakBytes = 0
 
   /**
    * @param maxBytes the most that the task writes; 0 if that is unknown
    * @param reserveBytes the free space at which the task is stopped; 0 for never, and absent until that is decided
-   * @param yieldBytes the free space at which a task that fits alone is stopped if another restore is running
+   * @param yieldBytes the reserve for a task that fits alone, but may have to give way to others; 0 for never
    */
   constructor(
-    private readonly maxBytes: number,
+    readonly maxBytes: number,
     public reserveBytes?: number,
-    private readonly yieldBytes = 0,
+    public yieldBytes = 0,
   ) {}
 
   /** Records a reading. */
@@ -69,9 +74,15 @@ export class PoolWatch {
     return this.mayNotFit && (this.maxBytes > 0 || this.peakBytes < USUAL_IMAGE_BYTES)
   }
 
+  /** True if a few tasks like this one would not fit, or if the pool is filling fast. */
+  get mayGetCrowded(): boolean {
+    if (this.freeBytes === Infinity) return false
+    return this.freeBytes < Math.max(FEW_TASKS * (this.maxBytes || Infinity), FILLING_SHARE * this.peakBytes)
+  }
+
   get isStoppable(): boolean {
     // Frequent readings begin early enough to see the pool reach that level.
-    if (this.freeBytes < 3 * this.yieldBytes) return true
+    if (this.freeBytes < 4 * this.yieldBytes) return true
     return this.reserveBytes === undefined ? this.mayNotFit : this.reserveBytes > 0
   }
 
@@ -79,13 +90,16 @@ export class PoolWatch {
     return this.freeBytes < (this.reserveBytes ?? 0)
   }
 
-  /** True if the task must be stopped now, unless it fits beside the other restores. */
-  get mayYield(): boolean {
-    return this.freeBytes < this.yieldBytes
+  /** True if the task must be stopped, because it does not fit beside the others that have run with it. */
+  get mustYield(): boolean {
+    const otherBytes = this.rivals.values().reduce((sum, bytes) => sum + bytes, 0)
+    // The others write on until its volumes are deleted, which takes a second reserve. But most disks are mostly
+    // empty, so the stop comes that early only after half of the free space is really gone.
+    const levelBytes = Math.min(2 * this.yieldBytes, Math.max(this.yieldBytes, this.peakBytes / 2))
+    return this.freeBytes < levelBytes && otherBytes > 0 && !this.fitsBeside(otherBytes)
   }
 
-  /** True if the pool can take the task's data and that of others. */
-  fitsBeside(otherBytes: number): boolean {
+  private fitsBeside(otherBytes: number): boolean {
     return (this.maxBytes || Infinity) + otherBytes <= this.peakBytes
   }
 }

@@ -15,7 +15,7 @@ import {NodeStorageRepository, type StorageState} from '../../repositories/stora
 import {Service} from '../service.js'
 import {insufficientSpace, isThick, StorageCheck} from '../storage/check.js'
 import {NO_SPACE_HINT, type TaskWrites, type WrittenVolume} from '../storage/pool-guard.js'
-import {RunningRestores, waitForRivals} from '../storage/running-restores.js'
+import {RunningCopies, waitForRival} from '../storage/running-copies.js'
 import {readDataSize} from './data-size.js'
 import {recreateHint} from './in-place.js'
 import type {PreparedRestore, RestoreSpace} from './restore-request.js'
@@ -83,18 +83,18 @@ export function restoreWrites(prepared: PreparedRestore): TaskWrites {
 /** Refuses a restore in place that may not fit beside the restores that are running, because it cannot be stopped. */
 export async function checkRivals(pve: Pve, node: string, {volumes}: RestoreSpace): Promise<Result<void, Failure>> {
   for (const {bytes = 0, rivalNodes = [], storage, writtenBytes = bytes} of volumes) {
-    const rivals = await pve.service(RunningRestores).into(storage, rivalNodes)
-    if (rivals === undefined) continue
+    const rivals = await pve.service(RunningCopies).into(storage, rivalNodes)
+    if (rivals[0] === undefined) continue
 
     const states = await pve.repository(NodeStorageRepository).list(node, GUEST_CONTENT).unwrapOr([])
     const freeBytes = states.find((state) => state.storage === storage)?.freeBytes ?? 0
-    if ((writtenBytes || Infinity) + rivals.bytes <= freeBytes) continue
+    if (rivals.reduce((sum, rival) => sum + rival.bytes, writtenBytes || Infinity) <= freeBytes) continue
 
     return fail(
       'no-capacity',
       `another restore is writing to storage "${storage}", which may not have space for both`,
       {
-        hint: sentences(waitForRivals(rivals), `${RESTORE_ANYWAY}, add --overcommit`),
+        hint: sentences(waitForRival(rivals[0]), `${RESTORE_ANYWAY}, add --overcommit`),
         details: {reason: 'storage-full', storage, node},
       },
     )

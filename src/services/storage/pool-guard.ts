@@ -15,7 +15,7 @@ import {Service} from '../service.js'
 import {TaskService} from '../task/tasks.js'
 import {isThick} from './check.js'
 import {KilledTaskCleanup} from './killed-task.js'
-import {RunningRestores, waitForRivals, type Rivals} from './running-restores.js'
+import {RunningCopies, waitForRival, type Rival} from './running-copies.js'
 
 /** A volume that a task fills with data. */
 export interface WrittenVolume {
@@ -26,17 +26,10 @@ export interface WrittenVolume {
   readonly writtenBytes?: number | undefined
   /** The free space at which the task is stopped; 0 for never. By default, the first reading decides. */
   readonly reserveBytes?: number | undefined
-  /** The free space at which it is stopped if it does not fit beside other restores, whose data no check has counted. */
+  /** The reserve at which it is stopped if it does not fit beside other restores, whose data no check has counted. */
   readonly yieldBytes?: number | undefined
-  /** The nodes whose restores count for that. */
+  /** Set by restores: the nodes whose restores count for that. */
   readonly rivalNodes?: readonly string[] | undefined
-}
-
-/** Why a task is stopped. */
-interface Shortage {
-  readonly storage: string
-  readonly freeBytes: number
-  readonly rivals?: Rivals
 }
 
 /** What a task writes to the storages of one node. */
@@ -72,7 +65,10 @@ export class PoolGuard extends Service {
   private readonly pools = new Map<string, PoolWatch>()
   private readonly warnings = new Set<string>()
   private nextReadMs = 0
-  private shortage: Shortage | undefined
+  /** Why the task was stopped. */
+  private shortage: {readonly storage: string; readonly freeBytes: number} | undefined
+  /** A task that was still competing for a pool at the last reading. */
+  private rival: Rival | undefined
 
   constructor(
     pve: Pve,
@@ -105,9 +101,12 @@ export class PoolGuard extends Service {
     return this.steps(async function* () {
       const ended = await this.pve.service(TaskService).waitOk(upid, what, this.options, {
         whileRunning: async () => {
-          if (this.clock.now() >= this.nextReadMs) await this.read()
+          if (this.clock.now() >= this.nextReadMs) {
+            await this.read()
+            await this.chooseReserves()
+            await this.readRivals(upid)
+          }
 
-          await this.chooseReserves()
           await this.stopIfNeeded(upid)
           return Math.max(0, this.nextReadMs - this.clock.now())
         },
@@ -164,13 +163,19 @@ export class PoolGuard extends Service {
     }
   }
 
-  /** Decides whether a task without a size can be stopped. Inside the reserve, it would be stopped at once. */
+  /** Decides when a task is stopped, unless its caller has. Inside the reserve, it would be stopped at once. */
   private async chooseReserves(): Promise<void> {
     for (const [storage, pool] of this.pools) {
-      if (pool.reserveBytes !== undefined || !pool.mayNotFit) continue
+      if (pool.reserveBytes !== undefined || !pool.mayGetCrowded) continue
 
       const {nodes} = await this.cluster.resources('node').unwrapOr({nodes: []})
       const reserveBytes = stopReserve(nodes, this.writes.node)
+      if (!pool.mayNotFit) {
+        pool.reserveBytes = 0
+        pool.yieldBytes = reserveBytes
+        continue
+      }
+
       pool.reserveBytes = pool.freeBytes > reserveBytes ? reserveBytes : 0
       if (pool.reserveBytes === 0) {
         const state = `${this.label(storage)} has only ${formatSize(pool.freeBytes)} free`
@@ -180,32 +185,37 @@ export class PoolGuard extends Service {
   }
 
   private async stopIfNeeded(upid: string): Promise<void> {
-    const shortage = this.shortage === undefined ? await this.findShortage(upid) : undefined
-    if (shortage === undefined) return
+    const found = [...this.pools].find(([, pool]) => pool.needsStop || pool.mustYield)
+    if (found === undefined || this.shortage !== undefined) return
 
+    const [storage, {freeBytes}] = found
     const stopped = await readUpid(upid).asyncAndThen((task) => this.taskList.stop(task))
     if (stopped.isOk()) {
-      this.shortage = shortage
+      this.shortage = {storage, freeBytes}
     } else {
-      const text = `${this.label(shortage.storage)} is almost full, but the task cannot be stopped: ${stopped.error.message}`
+      const text = `${this.label(storage)} is almost full, but the task cannot be stopped: ${stopped.error.message}`
       // Warnings are printed when the command ends, which is too late for this one.
       this.warn(text, this.options.onNote)
     }
   }
 
-  private async findShortage(upid: string): Promise<Shortage | undefined> {
-    const {volumes} = this.writes
+  private async readRivals(upid: string): Promise<void> {
+    const {node, volumes} = this.writes
+    if (volumes === 'unknown' || this.shortage !== undefined) return
+
+    this.rival = undefined
     for (const [storage, pool] of this.pools) {
-      const {freeBytes} = pool
-      if (pool.needsStop) return {storage, freeBytes}
-      if (!pool.mayYield || volumes === 'unknown') continue
+      if (pool.yieldBytes === 0 || !pool.mayGetCrowded) continue
 
-      const nodes = volumes.find((volume) => volume.storage === storage)?.rivalNodes ?? []
-      const rivals = await this.pve.service(RunningRestores).into(storage, nodes, upid)
-      if (rivals !== undefined && !pool.fitsBeside(rivals.bytes)) return {storage, freeBytes, rivals}
+      // Restores ignore clones and moves, which give way to them. These take each other for equally large, so the
+      // largest one is stopped whenever their sum does not fit.
+      const nodes = volumes.find((volume) => volume.storage === storage)?.rivalNodes
+      const unsizedBytes = nodes === undefined ? pool.maxBytes : undefined
+      const rivals = await this.pve.service(RunningCopies).into(storage, nodes ?? [node], upid, unsizedBytes)
+      for (const rival of rivals) pool.rivals.set(rival.upid, rival.bytes)
+
+      this.rival ??= rivals[0]
     }
-
-    return undefined
   }
 
   /**
@@ -242,13 +252,13 @@ export class PoolGuard extends Service {
   private stoppedFailure(what: string, failed: Failure): Failure {
     if (this.shortage === undefined) return failed
 
-    const {freeBytes, rivals, storage} = this.shortage
+    const {freeBytes, storage} = this.shortage
     const {details, taskLog: _log, ...rest} = failed
     return {
       ...rest,
       kind: 'no-capacity',
       message: `${what} was stopped: ${this.label(storage)} had only ${formatSize(freeBytes)} free`,
-      hint: rivals === undefined ? NO_SPACE_HINT : waitForRivals(rivals),
+      hint: this.rival === undefined ? NO_SPACE_HINT : waitForRival(this.rival),
       details: {...details, reason: 'storage-full', storage, freeBytes},
     }
   }

@@ -87,11 +87,11 @@ export class ThinPoolLab {
     for (const {upid} of store.of('tasks').values()) store.of('taskLogs').put(upid, [])
   }
 
-  /** Makes the configured disks of both guests smaller than the data in their backups. */
-  shrinkDisks(): void {
+  /** Sets the configured size of both guests' disks. By default, it is smaller than the data in their backups. */
+  shrinkDisks(size = '512M'): void {
     const {world} = this.cluster.simulator
-    setOptions(world, 500, {scsi0: 'thin:vm-500-disk-0,size=512M'})
-    setOptions(world, 600, {rootfs: 'thin:vm-600-disk-0,size=512M'})
+    setOptions(world, 500, {scsi0: `thin:vm-500-disk-0,size=${size}`})
+    setOptions(world, 600, {rootfs: `thin:vm-600-disk-0,size=${size}`})
   }
 
   /** Changes the volumes of both guests on a storage. */

@@ -199,6 +199,20 @@ describe('tasks that write to a thin pool', () => {
       })
     }
 
+    it('a new guest is stopped also if the other has ended by then', async () => {
+      lab.editVolumes('thin', {used: 28 * GIB})
+      await lab.backUp('files')
+      lab.editVolumes('thin', {used: 8 * GIB})
+      await lab.backUp('shop')
+      lab.leave(33)
+      archive = JSON.parse((await lab.run('backup list shop --json')).stdout)[0].volume
+      await startOther()
+      expect(await lab.expectExit(8, COPY))
+        .to.contain('was stopped')
+        .and.not.to.contain('task wait')
+      await expectOtherToEnd()
+    })
+
     it('a new guest is not stopped for a restore to another storage', async () => {
       await prepare(3, 4.5)
       await startOther('local-lvm')
@@ -259,6 +273,41 @@ describe('tasks that write to a thin pool', () => {
         await lab.expectExit(0, IN_PLACE + flag)
       })
     }
+  })
+
+  describe('beside another clone', () => {
+    const startOther = () => lab.expectExit(0, 'api post /nodes/pve1/qemu/500/clone -d newid=778 -d full=1')
+
+    for (const [where, diskGib, freeGib] of [
+      ['above', 32, 40],
+      ['inside', 3, 4.5],
+    ] as const) {
+      it(`a clone that begins ${where} the reserve is stopped if only one fits`, async () => {
+        lab.shrinkDisks(`${diskGib}G`)
+        lab.editVolumes('thin', {size: diskGib * GIB, used: diskGib * 0.9 * GIB})
+        lab.leave(freeGib)
+        await startOther()
+        expect(await lab.expectExit(8, 'lxc clone files copy')).to.match(/was stopped[^]*task wait .*:qmclone:500:/)
+        expect(lab.minFreeBytes).to.be.above(0)
+      })
+    }
+
+    it('two commands that clone at once do not fill the pool', async () => {
+      lab.editVolumes('thin', {used: 29 * GIB})
+      lab.leave(40)
+      const outcomes = await Promise.all([lab.run('lxc clone files copy'), lab.run('vm clone shop twin')])
+      expect(outcomes.map(({stderr}) => stderr).join('\n')).to.contain('was stopped')
+      await lab.clock.sleep(600_000)
+      expect(lab.minFreeBytes).to.be.above(0)
+    })
+
+    it('a clone goes on inside the reserve if both fit', async () => {
+      lab.shrinkDisks('2G')
+      lab.editVolumes('thin', {size: 2 * GIB, used: 1.8 * GIB})
+      lab.leave(4.5)
+      await startOther()
+      await lab.expectExit(0, 'lxc clone files copy')
+    })
   })
 
   it('a refusal names a storage that has enough space', async () => {

@@ -69,6 +69,8 @@ export class PoolGuard extends Service {
   private shortage: {readonly storage: string; readonly freeBytes: number} | undefined
   /** A task that was still competing for a pool at the last reading. */
   private rival: Rival | undefined
+  /** The nodes from which a migration may arrive. */
+  private senders: readonly string[] = []
 
   constructor(
     pve: Pve,
@@ -173,6 +175,8 @@ export class PoolGuard extends Service {
       if (!pool.mayNotFit) {
         pool.reserveBytes = 0
         pool.yieldBytes = reserveBytes
+        const others = nodes.filter(({node, status}) => node !== this.writes.node && status === 'online')
+        this.senders = others.map(({node}) => node)
         continue
       }
 
@@ -207,11 +211,11 @@ export class PoolGuard extends Service {
     for (const [storage, pool] of this.pools) {
       if (pool.yieldBytes === 0 || !pool.mayGetCrowded) continue
 
-      // Restores ignore clones and moves, which give way to them. These take each other for equally large, so the
-      // largest one is stopped whenever their sum does not fit.
+      // Restores ignore other kinds of copies, which give way to them. Each of those assumes that the others are as
+      // large as itself, so the largest one is stopped whenever their sum does not fit.
       const nodes = volumes.find((volume) => volume.storage === storage)?.rivalNodes
-      const unsizedBytes = nodes === undefined ? pool.maxBytes : undefined
-      const rivals = await this.pve.service(RunningCopies).into(storage, nodes ?? [node], upid, unsizedBytes)
+      const unsized = nodes === undefined ? {bytes: pool.maxBytes, senders: this.senders} : undefined
+      const rivals = await this.pve.service(RunningCopies).into(storage, nodes ?? [node], upid, unsized)
       for (const rival of rivals) pool.rivals.set(rival.upid, rival.bytes)
 
       this.rival ??= rivals[0]

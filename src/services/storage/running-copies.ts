@@ -4,8 +4,16 @@ import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
 import {Service} from '../service.js'
 
-/** These tasks carry the VMID of their source, so neither their target nor their size can be read. */
-const UNSIZED_TASKS: ReadonlySet<string> = new Set(['move_volume', 'qmclone', 'qmmove', 'vzclone'])
+const LOCAL_COPIES: ReadonlySet<string> = new Set(['move_volume', 'qmclone', 'qmmove', 'vzclone'])
+const MIGRATIONS: ReadonlySet<string> = new Set(['qmigrate', 'vzmigrate'])
+
+/** How to count the tasks whose target and size the task list does not show. */
+interface Unsized {
+  /** The size that is assumed for each. */
+  readonly bytes: number
+  /** The other nodes, because a migration runs on the node that it leaves. */
+  readonly senders: readonly string[]
+}
 
 /** A task that is writing to a storage. The free space does not show the data that it has yet to write. */
 export interface Rival {
@@ -21,16 +29,20 @@ export function waitForRival({upid}: Rival): Prose {
 /** Finds the tasks that compete for a thin storage, including those of other clients. */
 export class RunningCopies extends Service {
   /**
-   * @param nodes the nodes that write to this storage
-   * @param unsizedBytes what each clone and move counts. Without it, only restores are found
+   * Finds the restores into a storage.
+   * @param nodes the nodes that write to it
+   * @param unsized set to count clones, moves and migrations too
    */
-  async into(storage: string, nodes: readonly string[], ownUpid?: string, unsizedBytes?: number): Promise<Rival[]> {
-    const lists = await Promise.all(nodes.map((node) => this.taskList.list(node, {source: 'active'}).unwrapOr([])))
+  async into(storage: string, nodes: readonly string[], ownUpid?: string, unsized?: Unsized): Promise<Rival[]> {
+    const asked = [...nodes, ...(unsized?.senders ?? [])]
+    const lists = await Promise.all(asked.map((node) => this.taskList.list(node, {source: 'active'}).unwrapOr([])))
     const rivals: Rival[] = []
     for (const {node, type, upid, vmid} of lists.flat()) {
       if (vmid === undefined || upid === ownUpid) continue
-      if (unsizedBytes !== undefined && UNSIZED_TASKS.has(type)) rivals.push({upid, bytes: unsizedBytes})
-      if (!Object.values<string>(RESTORE_TASKS).includes(type)) continue
+
+      const isLocal = nodes.includes(node)
+      if (unsized && (isLocal ? LOCAL_COPIES : MIGRATIONS).has(type)) rivals.push({upid, bytes: unsized.bytes})
+      if (!isLocal || !Object.values<string>(RESTORE_TASKS).includes(type)) continue
 
       // A restore allocates its volumes before it writes any data.
       const listed = await this.pve.repository(NodeStorageRepository).volumes(node, storage, {vmid}).unwrapOr([])

@@ -310,6 +310,15 @@ describe('tasks that write to a thin pool', () => {
     })
   })
 
+  it('a migration is stopped if it does not fit beside another that arrives', async () => {
+    lab.editVolumes('thin', {used: 29 * GIB})
+    lab.leave(40, {node: 'pve2'})
+    await lab.expectExit(0, 'api post /nodes/pve1/lxc/600/migrate -d target=pve2')
+    expect(await lab.expectExit(8, 'vm migrate shop --to pve2')).to.match(/was stopped[^]*task wait .*:vzmigrate:600:/)
+    await lab.clock.sleep(600_000)
+    expect(lab.minFreeBytes).to.be.above(0)
+  })
+
   it('a refusal names a storage that has enough space', async () => {
     await lab.backUp('files')
     lab.leave(3)

@@ -9,7 +9,7 @@ export const externalNetwork: ExternalNetwork = {
   },
   images: {
     digest: async (...image) => (await import('./image-reader.js')).imageReader.digest(...image),
-    size: async (...image) => (await import('./image-reader.js')).imageReader.size(...image),
+    head: async (...image) => (await import('./image-reader.js')).imageReader.head(...image),
     format: async (...image) => (await import('./image-reader.js')).imageReader.format(...image),
     open: async (...image) => (await import('./image-reader.js')).imageReader.open(...image),
   },

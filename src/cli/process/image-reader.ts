@@ -32,10 +32,12 @@ export const imageReader: ImageReader = {
       value: await hashOf(createReadStream(image.location), 'sha256'),
     })),
 
-  size: (image) =>
+  head: (image) =>
     reading(image, {}, async () => {
       const {headers} = (await follow(image, {method: 'HEAD', idleMs: SIZE_IDLE_MS})).destroy()
-      return headers['content-length'] === undefined ? undefined : Number(headers['content-length'])
+      const {'content-length': length, etag = '', 'last-modified': date = ''} = headers
+      const validator = etag + date === '' ? undefined : `${etag} ${date} ${length}`
+      return {sizeBytes: length === undefined ? undefined : Number(length), validator}
     }),
 
   async format(image) {
@@ -75,7 +77,7 @@ export const imageReader: ImageReader = {
 }
 
 async function reading<T>(
-  {stem}: PublishedImage,
+  {stem}: Pick<PublishedImage, 'stem'>,
   {signal}: ImageReadOptions,
   read: () => Promise<T>,
 ): Promise<Result<T, Failure>> {
@@ -114,13 +116,16 @@ async function* download(image: PublishedImage, options: ImageReadOptions): Chun
   }
 }
 
-function broken({stem}: PublishedImage, error: unknown): never {
+function broken({stem}: Pick<PublishedImage, 'stem'>, error: unknown): never {
   const {code, message} = error as NodeJS.ErrnoException
   throw new StreamError(failure('unreachable', `cannot download ${stem}: ${message || code}`))
 }
 
 /** Follows redirects up to the successful response. */
-async function follow(image: PublishedImage, options: Parameters<typeof request>[1]): Promise<IncomingMessage> {
+async function follow(
+  image: Pick<PublishedImage, 'location' | 'stem'>,
+  options: Parameters<typeof request>[1],
+): Promise<IncomingMessage> {
   let url = new URL(image.location)
   for (let hop = 0; hop <= MAX_REDIRECTS; hop++) {
     const response = await request(url, options).catch((error: unknown) => broken(image, error))

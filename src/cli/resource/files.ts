@@ -8,6 +8,8 @@ import {readTextBytes} from '../../config/read-text.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {CLOUD_CONFIG_HEADER, JINJA_HEADER} from '../../domain/guest-config/user-data-settings.js'
 import {byName} from '../../domain/resource/format.js'
+import {isExportedGuest} from '../../domain/resource/guest/creation-fields.js'
+import {withMountDefaults} from '../../domain/resource/guest/disks.js'
 import {keyOf, resourceTitle, type Desired} from '../../domain/resource/resource.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {hasHeaderOf} from '../../services/resource/export-files.js'
@@ -64,7 +66,8 @@ export async function loadResources(
     if (parsed.isErr()) problems.push(...(isCloudConfig(file.text) ? [unusedUserData(file.name)] : parsed.error))
 
     for (const described of parsed.unwrapOr([])) {
-      const resource = {...described, takesDefaults: !hasHeaderOf(described, file.text)}
+      const isExported = hasHeaderOf(described, file.text) || isExportedGuest(described.document)
+      const resource = isExported ? described : withDefaults(described)
       const complete = readsUserData ? await attachUserData(resource, file.path, file.folder) : ok(resource)
       if (complete.isOk()) desired.push(complete.value)
       // All guests of a count have the same problem.
@@ -78,6 +81,11 @@ export async function loadResources(
   return fail('usage', `no resources found in ${paths.join(', ')}`, {
     hint: prose`To write the cluster as files: ${homelab`proxmox export --to DIR`}`,
   })
+}
+
+function withDefaults(desired: Desired): Desired {
+  const patch: Desired['patch'] = (present) => withMountDefaults(desired.patch(present), present)
+  return {...desired, takesDefaults: true, ...(desired.kind === 'lxc' && {patch})}
 }
 
 function filesOf(given: string, cwd: string): Result<FoundFile[], Failure> {

@@ -36,6 +36,12 @@ export const pruneFlags = {
 /** Flags that change the plan, so `diff` takes them as well as `apply`. */
 export const planFlags = {
   prune: Flags.boolean({description: 'Delete the guests that this set of files created and no longer describes.'}),
+  replace: Flags.string({
+    description: 'Delete this guest, or each guest of this group, and create it again from its file; repeatable.',
+    helpValue: 'NAME',
+    multiple: true,
+  }),
+  force: Flags.boolean({description: 'Also replace guests that match their files.', dependsOn: ['replace']}),
   ...pruneFlags,
   'allow-root-options': Flags.boolean({
     description: 'Let the files change root-only options of guests. This gives their author root access to the node.',

@@ -6,22 +6,35 @@ import type {Destroyed} from '../../services/resource/destroy.js'
 import type {ResourceProblem, ResourceReport} from '../../services/resource/report.js'
 import type {View} from '../output/format.js'
 
-const MARKS = {create: '+', update: '~', finish: '~', delete: '-', unknown: '?', unmanaged: ' ', none: '='} as const
+const MARKS = {
+  create: '+',
+  update: '~',
+  finish: '~',
+  replace: '-/+',
+  delete: '-',
+  unknown: '?',
+  unmanaged: ' ',
+  none: '=',
+} as const
 /** Comparing lists takes quadratic time, so a list with more changes than this is shown as replaced. */
 const MAX_EDITS = 1000
 const COLORS = new Map<string, 'green' | 'red' | 'yellow'>([
   ['+', 'green'],
   ['-', 'red'],
+  ['-/+', 'red'],
   ['~', 'yellow'],
   ['?', 'red'],
   ['!', 'red'],
 ])
 const INDENT = '    '
+const REPLACE_HINT = 'To create a guest again from its file, add --replace NAME to apply.'
 
 /** Formats the output of `diff`, and the plan of `apply` and `undo`. Unchanged resources are only counted. */
 export function planText(reports: readonly ResourceReport[], restarts = false): Prose {
   const blocks = reports.map((report) => reportLines(report, restarts)).filter((lines) => lines.length > 0)
-  return joinProse([...blocks.flat(), ...(blocks.length > 0 ? [''] : []), summaryOf(reports)], '\n')
+  const isOutdated = reports.some(({action, outdated}) => outdated !== undefined && action !== 'replace')
+  const ending = [summaryOf(reports), ...(isOutdated ? [REPLACE_HINT] : [])]
+  return joinProse([...blocks.flat(), ...(blocks.length > 0 ? [''] : []), ...ending], '\n')
 }
 
 /** The text of `diff --since`, whose changes have already happened. */
@@ -40,11 +53,13 @@ export function changesText(reports: readonly ResourceReport[]): Prose {
 }
 
 /** The result of `apply`, `destroy` and `undo`. It says "ok" only if the second comparison found no difference. */
-export function appliedText({applied, kept = [], ok, remaining, restarted}: Applied & Partial<Destroyed>): Prose {
+export function appliedText(result: Applied & Partial<Destroyed>): Prose {
+  const {applied, kept = [], ok, outdated = [], remaining, restarted, skipped = []} = result
   const count = (...actions: string[]) => applied.filter(({action}) => actions.includes(action)).length
   const counts = {
     created: count('create'),
     changed: count('update', 'finish'),
+    replaced: count('replace'),
     deleted: count('delete'),
     restarted: restarted.length,
   }
@@ -53,7 +68,19 @@ export function appliedText({applied, kept = [], ok, remaining, restarted}: Appl
   const left = remaining.filter(differs).length
   const ending = waiting === 0 ? '' : `; ${waiting} waiting for a restart`
   const last = ok ? `ok: ${done}${ending}` : `not ok: ${done}; ${left} still different or unknown${ending}`
-  return joinProse([...[...kept, ...remaining].flatMap((report) => reportLines(report, false)), last], '\n')
+  const lines = [...kept, ...remaining].flatMap((report) => reportLines(report, false))
+  const matching =
+    skipped.length > 0
+      ? [`not replaced, because they match their files: ${oneLine(skipped.join(', '))}. See --force`]
+      : []
+  return joinProse([...lines, ...outdatedLines(outdated), ...matching, last], '\n')
+}
+
+/** One line for all guests with the same notes. */
+function outdatedLines(reports: NonNullable<Applied['outdated']>): string[] {
+  const groups = [...Map.groupBy(reports, ({notes = []}) => notes.join('; '))]
+  const lines = groups.map(([note, same]) => oneLine(`${same.map(({title}) => title).join(', ')}: ${note}`))
+  return lines.length === 0 ? [] : [...lines, REPLACE_HINT]
 }
 
 /** Shows a text about resources. `-o name` and `-o csv` list the resources that differ or were changed. */
@@ -72,7 +99,7 @@ async function paintPlan(text: string): Promise<string> {
   const {Chalk} = await import('chalk')
   const chalk = new Chalk({level: 1})
   const paint = (line: string) => {
-    const color = COLORS.get(/^ *([+~?!-]) /.exec(line)?.[1] ?? '')
+    const color = COLORS.get(/^ *(-\/\+|[+~?!-]) /.exec(line)?.[1] ?? '')
     return color === undefined ? line : chalk[color](line)
   }
 
@@ -145,6 +172,7 @@ function summaryOf(reports: readonly ResourceReport[]): string {
   const counts = {
     'to create': count('create'),
     'to change': count('update', 'finish'),
+    'to replace': count('replace'),
     'to delete': count('delete'),
     unknown: count('unknown'),
   }

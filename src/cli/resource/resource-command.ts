@@ -1,16 +1,18 @@
 import {ResultAsync, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {EXIT_CODES, failure, type Failure} from '../../domain/failure.js'
+import {requireDescribed} from '../../domain/resource/guest/replacement.js'
 import {resourceTitle, type Change, type Desired} from '../../domain/resource/resource.js'
 import {homelab, prose, sentences} from '../../domain/text/advice.js'
 import type {Plan} from '../../services/operation/plan.js'
 import type {Applied, Diff} from '../../services/resource/apply.js'
-import type {ApplySettings} from '../../services/resource/kind.js'
+import type {ApplySettings, ReplacementRecords} from '../../services/resource/kind.js'
 import {runChange, type ChangeFlags} from '../change.js'
 import {UndoableCommand} from '../entry/undoable-command.js'
 import {defaultSetName, loadResources} from './files.js'
 import type {PlanFlags} from './flags.js'
 import {appliedText, planText, planView} from './plan-text.js'
+import {replacementRecords} from './replacement-records.js'
 import {readSecret, saveSecret} from './secrets.js'
 import {stagedRecords} from './staged-records.js'
 import {templateBuilder} from './templates.js'
@@ -28,12 +30,18 @@ export abstract class ResourceCommand extends UndoableCommand {
     flags: ChangeFlags & PlanFlags,
   ): Promise<{desired: Desired[]; settings: ApplySettings}> {
     const desired = await this.unwrap(loadResources(paths, this.runtime))
-    const set = flags.prune
-      ? this.requireSet(paths, flags.set, '--prune')
+    const deleting = flags.prune ? '--prune' : flags.replace && '--replace'
+    const set = deleting
+      ? this.requireSet(paths, flags.set, deleting)
       : (flags.set ?? defaultSetName(paths, this.runtime.cwd))
+    this.unwrap(requireDescribed(flags.replace ?? [], desired))
 
     const choices: ApplySettings = {
+      isSetDerived: flags.set === undefined,
       prune: flags.prune,
+      replace: flags.replace,
+      force: flags.force,
+      replacements: await this.replacements(),
       allowNoBackup: flags['allow-no-backup'],
       refuseRootOptions: !flags['allow-root-options'],
       emptyDisks: flags['empty-disks'],
@@ -59,6 +67,10 @@ export abstract class ResourceCommand extends UndoableCommand {
         hint: 'Add --set NAME',
       })
     )
+  }
+
+  protected async replacements(): Promise<ReplacementRecords> {
+    return replacementRecords(this.environment, (await this.settings()).endpoints)
   }
 
   /** The access to files and programs that every plan can use. */
@@ -110,7 +122,7 @@ export abstract class ResourceCommand extends UndoableCommand {
     // Print the plan even without a prompt, so that a pipeline's log shows what was changed.
     if (plan.changes ? flags.yes === true : isIrreversible) this.note(text)
 
-    const deletesOnly = plan.preview.resources.every(({action}) => action === 'delete' || action === 'none')
+    const deletesOnly = plan.preview.resources.every(({action}) => ['delete', 'none', 'replace'].includes(action))
     const canRevert = !(deletesOnly && isIrreversible)
     const explained: typeof plan = {
       ...plan,

@@ -4,9 +4,9 @@ import {err, ok, type Result} from 'neverthrow'
 import {readValues} from '../../config/format/parse-checked.js'
 import type {ConfigProblem} from '../../config/problem.js'
 import {fail, type Failure} from '../../domain/failure.js'
-import {parseUserData, parseUserScript, type UserData} from '../../domain/guest-config/user-data.js'
-import {isDocument, type Desired} from '../../domain/resource/resource.js'
-import {withoutLabel} from '../../domain/text/lines.js'
+import type {UserData} from '../../domain/guest-config/user-data.js'
+import {parseUserDataOf} from '../../domain/resource/guest/user-data.js'
+import {isDocument, type Desired, type SecretReference} from '../../domain/resource/resource.js'
 import {readTextFile} from '../process/read-file.js'
 
 /** A file that may describe resources. Its path is absolute. */
@@ -51,22 +51,39 @@ export async function attachUserData(
   file: string,
   folder: string | undefined,
 ): Promise<Result<Desired, ConfigProblem>> {
-  const name = desired.document['userData']
-  if (typeof name !== 'string' || desired.isAbsent) return ok(desired)
+  const {userData: name, userDataCommand} = desired.document
+  if (desired.isAbsent) return ok(desired)
+  if (userDataCommand !== undefined) {
+    return ok(await withCommand(desired, userDataCommand as SecretReference['reference']))
+  }
 
-  const parse = desired.kind === 'lxc' ? parseUserScript : parseUserData
+  if (typeof name !== 'string') return ok(desired)
+
   const read = await findUserData(name, file, folder).asyncAndThen((real) =>
     readTextFile(real).mapErr((cause): Failure => ({...cause, hint: 'Use a readable text file'})),
   )
-  const parsed: Result<UserData, Failure> = read.isOk() ? await parse(read.value, name) : err(read.error)
+  const parsed: Result<UserData, Failure> = read.isOk()
+    ? await parseUserDataOf(desired, read.value, name)
+    : err(read.error)
   return parsed
     .map((userData) => ({...desired, userData}))
     .mapErr(({hint = '', message}) => ({
       file,
       ...desired.locate?.(['userData']),
-      message: `userData: ${withoutLabel(message, '--user-data')}`,
+      message: `userData: ${message}`,
       remedy: hint,
     }))
+}
+
+/** No command runs for a plan, so its checks get user data that does nothing. */
+async function withCommand(desired: Desired, reference: SecretReference['reference']): Promise<Desired> {
+  const field = 'userDataCommand'
+  const standIn = await parseUserDataOf(desired, desired.kind === 'lxc' ? '#!/bin/sh\n' : '#cloud-config\n', field)
+  const userDataCommand = {key: field, field, from: 'command', reference, isMultiLine: true} as const
+  return standIn.match(
+    (userData) => ({...desired, userData, userDataCommand}),
+    () => desired,
+  )
 }
 
 /** The author of a resource file must not be able to send other files of this machine to a guest. */

@@ -38,6 +38,9 @@ export const imageFileFlags = {
   }),
 }
 
+export const keepOldFlag = (options: {dependsOn?: string[]} = {}) =>
+  Flags.boolean({description: 'After a rebuild, keep the old template and add its build date to its name.', ...options})
+
 const addressOptions = inGroup('NETWORK', {
   ip: cloudInitOptions.ip,
   gateway: cloudInitOptions.gateway,
@@ -84,6 +87,11 @@ export const templateBuildFlags = {
     description: 'Keep an existing template with this name. Settings are not compared.',
     exclusive: ['print-native'],
   }),
+  replace: Flags.boolean({
+    description: 'After the build, take over the name, grants, pool and tags of an existing template with this name.',
+    exclusive: ['if-not-exists', 'print-native'],
+  }),
+  'keep-old': keepOldFlag({dependsOn: ['replace']}),
   firmware: Flags.option({options: ['bios', 'uefi'] as const})({
     description: 'Firmware type; uefi has Secure Boot off. Default: that of the image.',
   }),
@@ -176,6 +184,7 @@ export function readTemplateBuild(
       image: {...image, ...defined({firmware: flags.firmware})},
       ...(Object.keys(login).length > 0 && {login}),
       keepExisting: flags['if-not-exists'],
+      replace: flags.replace ? {keepOld: flags['keep-old']} : undefined,
       name: flags.name ?? image.name,
       boot: boot && {...boot, userData},
       builder: localBuilder(),

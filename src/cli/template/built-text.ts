@@ -1,12 +1,18 @@
 import {guestLabel} from '../../domain/guest.js'
 import type {BuiltTemplate, TemplatePlan, TemplatePreview} from '../../services/template/build.js'
+import type {PreviousTemplate} from '../../services/template/replace.js'
 import {placementLines, storageChoiceLines} from '../create/created-text.js'
 import {newGuestFields} from '../create/preview-text.js'
 import {layOutPreview, type PreviewField} from '../output/preview.js'
 
 export function builtText(template: BuiltTemplate): string {
-  const {image, node, serves, storage} = template
-  return `${guestLabel(template)} on ${node} built from ${image.name} on ${storage}, for ${serves.join(', ')}`
+  const {image, node, previous, serves, storage} = template
+  const built = `${guestLabel(template)} on ${node} built from ${image.name} on ${storage}, for ${serves.join(', ')}`
+  return previous === undefined ? built : `${built}; VM ${previous.vmid} is ${fateOf(previous)}`
+}
+
+export function fateOf({deleted, name}: PreviousTemplate): string {
+  return deleted ? 'deleted' : `kept as ${name}`
 }
 
 /** Describes a template that is not built yet. @param width in terminal cells; undefined for a pipe */

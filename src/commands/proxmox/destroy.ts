@@ -33,7 +33,8 @@ export default class Destroy extends ResourceCommand {
     const service = await this.use(DestroyService)
     if (!flags['dry-run']) this.unwrap(await awaitGuestTasks(await this.pve(), this.waitOptions(flags)))
 
-    const plan = await this.unwrap(service.plan(desired, {set, allowNoBackup: flags['allow-no-backup']}))
+    const settings = {set, isSetDerived: flags.set === undefined, allowNoBackup: flags['allow-no-backup']}
+    const plan = await this.unwrap(service.plan(desired, {...settings, replacements: await this.replacements()}))
     return this.applyPlan(plan, flags, 'Apply')
   }
 }

@@ -64,6 +64,8 @@ const RULES: readonly FlagRule[] = [
   {commands: ['storage usage'], with: ['--by-guest'], grants: ['/vms VM.Audit']},
   // A template gets a user and DHCP. Since 9.3, VM.Config.Network no longer covers them.
   {commands: ['template build'], grants: ['/vms VM.Config.Cloudinit']},
+  // A login can pass on the grants of those who clone a template if it has their privileges.
+  {commands: ['template build'], with: ['--replace', '--keep-old'], grants: ['/pool Pool.Audit', '/vms VM.Clone']},
   {commands: ['user create'], with: ['--on'], grants: ['/vms Permissions.Modify', '/vms VM.Audit']},
   {commands: ['user create'], with: ['--role'], without: '--on', grants: ['/ Permissions.Modify']},
   {commands: SET_VM, with: CLOUD_INIT_SETTINGS, grants: ['/vms VM.Config.Cloudinit']},

@@ -9,6 +9,12 @@ export function hasPrivilege(permissions: Permissions, path: string, privilege: 
   return at === path ? granted !== undefined : Number(granted) === 1
 }
 
+/** True if the login will have a privilege on a guest that does not exist yet. */
+export function hasPrivilegeOnNewGuest(permissions: Permissions, privilege: string, pool?: string): boolean {
+  const paths = pool === undefined ? ['/vms/*'] : ['/vms/*', `/pool/${pool}`]
+  return paths.some((path) => hasPrivilege(permissions, path, privilege))
+}
+
 /** True if the login may create guests in a pool, but not outside one. */
 export function createsOnlyInPools(permissions: Permissions): boolean {
   const mayCreate = (path: string) => hasPrivilege(permissions, path, 'VM.Allocate')

@@ -1,9 +1,9 @@
 /** Proxmox VE reuses VMIDs. These functions use the task history to tell a guest from others with the same VMID. */
 
 import type {Backup} from '../backup/backup.js'
-import {createdAt} from '../guest-config/origin.js'
 import type {Guest} from '../guest.js'
 import {vmCreationTime} from '../guest/identity.js'
+import {createdAt} from '../guest/origin.js'
 import type {TaskSummary} from '../task/task.js'
 import {CLOCK_TOLERANCE_MS} from '../time/clock.js'
 import {timeOf, type ClusterFacts, type GuestConfig} from './facts.js'

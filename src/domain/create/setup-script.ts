@@ -1,5 +1,5 @@
-import {readOrigin} from '../guest-config/origin.js'
 import type {GuestOnNode} from '../guest.js'
+import {readOrigin} from '../guest/origin.js'
 import type {WaitCondition} from '../guest/wait-condition.js'
 import {SCRIPT_ENVIRONMENT} from '../shell/container-environment.js'
 import {namedScript} from '../shell/script-name.js'

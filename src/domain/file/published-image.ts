@@ -38,12 +38,19 @@ export interface ImageReadOptions {
   readonly onStep?: ((step: {text: string; detail?: string; fraction?: number}) => void) | undefined
 }
 
+/** A value is undefined if the server names none. */
+export interface UrlHead {
+  readonly sizeBytes: number | undefined
+  /** Changes with the contents: the ETag, the date and the size, as one text. */
+  readonly validator: string | undefined
+}
+
 /** Reads images on this machine. Fails with `refused` for damaged data, and `not-supported` for a missing program. */
 export interface ImageReader {
   /** The SHA-256 checksum of a local file. */
   digest(image: PublishedImage): Promise<Result<Checksum, Failure>>
-  /** The size in bytes that the web server reports for a URL; undefined if it names none. */
-  size(image: PublishedImage): Promise<Result<number | undefined, Failure>>
+  /** What the web server says about a URL. */
+  head(image: Pick<PublishedImage, 'location' | 'stem'>): Promise<Result<UrlHead, Failure>>
   /** Detects the format from the first unpacked bytes. */
   format(image: PublishedImage): Promise<Result<'qcow2' | 'raw', Failure>>
   /** Verifies the image, and returns its unpacked data. The caller must close it. */

@@ -1,8 +1,9 @@
 /**
  * The file behind a URL or a tag can change, and Proxmox VE overwrites no download. So each version gets its own name.
- * Its number is the size that the web server reported, or the time of a pull.
+ * Its number is the size that the web server reported, a digest of its ETag and date, or the time of a pull.
  */
 
+import {createHash} from 'node:crypto'
 import {prose, type Prose} from '../text/advice.js'
 import type {VolumeFile} from './file.js'
 
@@ -67,6 +68,20 @@ export function chooseVersion(
   const current = versions.find((file) => publishedBytes(file) === sizeBytes)
   if (current !== undefined) return {name: current.name, current}
   return {name: newest === undefined && !isCompressed ? name : withVersion(name, sizeBytes)}
+}
+
+/**
+ * Like `chooseVersion`, for a raw image, which keeps its size when its contents change.
+ * @param validator see `UrlHead`
+ */
+export function chooseRawVersion(
+  name: string,
+  validator: string,
+  files: readonly VolumeFile[],
+): ReturnType<typeof chooseVersion> {
+  const version = createHash('sha256').update(validator).digest().readUIntBE(0, 6)
+  const current = files.find((file) => versionOf(name, file) === version)
+  return current === undefined ? {name: withVersion(name, version)} : {name: current.name, current}
 }
 
 export function uncheckedWarning({volume}: Pick<VolumeFile, 'volume'>, cause: string): Prose {

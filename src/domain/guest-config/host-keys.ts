@@ -1,9 +1,9 @@
 import type {Guest} from '../guest.js'
 import type {ConfiguredNic} from '../guest/address.js'
 import {identityOf, uidOf, vmCreationTime} from '../guest/identity.js'
+import {createdAt} from '../guest/origin.js'
 import type {SshEndpoint} from '../shell/ssh-command.js'
 import {parseCidr, type IpAddress} from '../text/ip-address.js'
-import {createdAt} from './origin.js'
 
 /** The public halves of the default `HostKey` files in sshd_config(5). */
 export const HOST_KEY_FILES = ['ed25519', 'ecdsa', 'rsa'].map((type) => `/etc/ssh/ssh_host_${type}_key.pub`)

@@ -1,4 +1,5 @@
 import type {GuestType} from '../guest.js'
+import {replacedAt} from './origin.js'
 
 type Config = Readonly<Record<string, unknown>>
 
@@ -13,10 +14,12 @@ export function identityOf(type: GuestType, config: Config): string {
 
 /**
  * Returns the creation time of a guest in ms since 1970, or 0 if it is unknown, as for containers before 9.3. Older backups with the
- * same VMID belong to a deleted guest, because Proxmox VE reuses VMIDs.
+ * same VMID belong to a deleted guest, because Proxmox VE reuses VMIDs. For a guest that has replaced another, and has
+ * its MAC addresses, the mark in its notes tells the time.
  */
-export function vmCreationTime({meta}: Config): number {
-  return Number(/ctime=(\d+)/.exec(String(meta))?.[1] ?? 0) * 1000
+export function vmCreationTime({description, meta}: Config): number {
+  const seconds = Number(/ctime=(\d+)/.exec(String(meta))?.[1] ?? 0)
+  return Math.max(seconds, Math.floor((replacedAt(description) ?? 0) / 1000)) * 1000
 }
 
 /** Returns the `uid` that Proxmox VE gives a guest since 9.3. An older guest gets it with its next change or backup. */

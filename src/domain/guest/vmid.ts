@@ -1,5 +1,6 @@
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../failure.js'
+import {isTrueWord, parsePropertyString} from '../text/property-string.js'
 
 export const LOWEST_VMID = 100
 const HIGHEST_VMID = 999_999_999
@@ -91,4 +92,11 @@ export function chooseVmid(
   const free: number[] = []
   for (let vmid = suggested; vmid < range.upper && free.length < most; vmid++) if (!taken.has(vmid)) free.push(vmid)
   return free[Math.floor(random() * free.length)] ?? suggested
+}
+
+/** True if the datacenter option `next-id` refuses a new guest with the VMID of a deleted one. */
+export function forbidsReuse(option: string, vmid: number): boolean {
+  const parts = parsePropertyString(option)
+  const {lower, upper} = parseVmidRange(option)
+  return isTrueWord(parts.get('enforce')) && (isTrueWord(parts.get('unique')) || vmid < lower || vmid >= upper)
 }

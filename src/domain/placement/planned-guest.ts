@@ -1,4 +1,7 @@
 import type {ClusterResources} from '../cluster/resources.js'
+import {volumesToDelete} from '../device/deletion.js'
+import {parseStorageId} from '../device/disks.js'
+import {isThick} from '../storage/storage.js'
 import type {VolumeSpaceNeed} from './new-guest.js'
 
 /** A guest that will be created. The placement of further guests takes it into account. */
@@ -42,6 +45,32 @@ export function withPlanned(
       },
     ],
   }
+}
+
+/** A guest that is deleted before the new ones are created. */
+export interface LeavingGuest {
+  readonly vmid: number
+  readonly config: Readonly<Record<string, unknown>>
+}
+
+/** Takes a guest out of the cluster. How much it has written to a thin storage is not known, so that frees nothing. */
+export function withoutGuest(resources: ClusterResources, {config, vmid}: LeavingGuest): ClusterResources {
+  const guest = resources.guests.find((other) => other.vmid === vmid)
+  if (guest === undefined) return resources
+
+  const content = guest.type === 'qemu' ? 'images' : 'rootdir'
+  const storages = volumesToDelete(guest, config).map(({sizeBytes = 0, volume}) => {
+    const storage = parseStorageId(volume) ?? ''
+    const isReserved = resources.storages.some((entry) => entry.storage === storage && isThick(entry))
+    return {storage, content, bytes: -sizeBytes, writtenBytes: isReserved ? -sizeBytes : 0}
+  })
+  const credited = withPlanned(resources, {
+    name: '',
+    node: guest.node,
+    memoryBytes: -(guest.memoryUsedBytes ?? 0),
+    storages,
+  })
+  return {...credited, guests: resources.guests.filter((other) => other !== guest)}
 }
 
 /** Space that guests planned earlier will use on a node's storages. */

@@ -1,5 +1,6 @@
 import type {Dictionary} from '../dictionary.js'
 import type {UserData} from '../guest-config/user-data.js'
+import type {Origin} from '../guest/origin.js'
 import type {Patch, Settings} from './settings.js'
 
 /** A value in a resource file. Numbers that were read from a file arrive as text, so that `0900` keeps its zero. */
@@ -36,6 +37,8 @@ export interface Resource extends ResourceId {
   readonly digest?: string
   /** The set of files that has created the resource, if it is marked with one. */
   readonly set?: string
+  /** The mark of a guest that homelab has created. */
+  readonly origin?: Origin
 }
 
 /** Where to get a secret. Files never contain the secret itself. */
@@ -71,15 +74,21 @@ export interface Desired extends ResourceId {
   readonly secrets: readonly SecretReference[]
   /** True for a file that the user has written. An export, an undo or a recovery describes a resource exactly. */
   readonly takesDefaults?: boolean
-  /** The content of the file that a guest names as `userData`. */
+  /** The content of the file that a guest names as `userData`. With `userDataCommand`, an empty stand-in for the checks. */
   readonly userData?: UserData
+  readonly userDataCommand?: SecretReference
+  /** Set for a guest that takes the place of another. See `Origin.replaces`. */
+  readonly replaces?: number
   /** Position of a key of the document. Absent if the state does not come from a file. */
   locate?(path: readonly string[]): Position
 }
 
-/** What has to happen to one resource. `finish` completes a change that an interrupted run has left half done. */
+/**
+ * What has to happen to one resource. `finish` completes a change that an interrupted run has left half done, and
+ * `replace` deletes a guest and creates it again.
+ */
 export interface Change extends ResourceId {
-  readonly action: 'create' | 'delete' | 'finish' | 'update'
+  readonly action: 'create' | 'delete' | 'finish' | 'replace' | 'update'
   readonly desired: Desired
   readonly present: Resource | undefined
   /** All settings after the change, including transient ones. */

@@ -22,3 +22,8 @@ export function holdsFiles(storage: NodeStorage, content: string): boolean {
 export function canHoldDisks(storage: NodeStorage, type: 'lxc' | 'qemu'): boolean {
   return allowsContent(storage.content, type === 'qemu' ? 'images' : 'rootdir')
 }
+
+/** True if a storage allocates the full size of a volume at once, so that later writes cannot fill it. */
+export function isThick({type}: {readonly type?: string | undefined}): boolean {
+  return type === 'iscsi' || type === 'lvm'
+}

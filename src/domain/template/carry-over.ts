@@ -21,16 +21,13 @@ const VOLUME_PROPERTIES: ReadonlySet<string> = new Set(['file', 'format', 'media
  * disks or a cloud-init password), or if the boot disk is unknown.
  */
 export function checkRebuildable(old: Config): Result<void, Failure> {
-  const boot = bootDisk(old)
-  if (boot === undefined) {
+  if (bootDisk(old) === undefined) {
     return fail('refused', 'its boot disk is unknown', {
       details: {reason: 'no-boot-disk'},
     })
   }
 
-  const more = Object.keys(old).filter(
-    (key) => key !== boot && isDiskKey('qemu', key) && readDisk('qemu', key, String(old[key])).kind === 'disk',
-  )
+  const more = extraDisks(old)
   if (more.length > 0) {
     return fail('refused', `it has more disks than its boot disk: ${more.join(', ')}`, {
       hint: 'Build a new template with another name, and add the disks yourself',
@@ -46,6 +43,14 @@ export function checkRebuildable(old: Config): Result<void, Failure> {
   }
 
   return ok(undefined)
+}
+
+/** The keys of the disks besides the boot disk. */
+export function extraDisks(config: Config): string[] {
+  const boot = bootDisk(config)
+  return Object.keys(config).filter(
+    (key) => key !== boot && isDiskKey('qemu', key) && readDisk('qemu', key, String(config[key])).kind === 'disk',
+  )
 }
 
 /**

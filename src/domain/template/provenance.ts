@@ -13,6 +13,8 @@ export interface Provenance {
   readonly url: string
   /** When a newer template took over the name, ISO 8601 UTC. */
   readonly replacedAt?: string
+  /** VMID of the template whose name this one was built to take over. */
+  readonly replaces?: number | undefined
   /** Set if the build has applied a file, which a rebuild would not have. */
   readonly hasUserData?: true | undefined
 }
@@ -24,6 +26,7 @@ const WORDS = {
   vmid: 'vmid',
   built: 'builtAt',
   replaced: 'replacedAt',
+  replaces: 'replaces',
   checksum: 'checksum',
   url: 'url',
   userdata: 'hasUserData',
@@ -60,7 +63,22 @@ export function readProvenance(notes: string | undefined): Provenance | undefine
   if (!isWhole) return undefined
 
   const hasUserData = words.has('userdata') || undefined
-  return {image, vmid, builtAt, checksum, url, ...defined({replacedAt, hasUserData})}
+  const replaces = Number(words.get(WORDS.replaces)) || undefined
+  return {image, vmid, builtAt, checksum, url, ...defined({replacedAt, replaces, hasUserData})}
+}
+
+/** Like `readProvenance`, but undefined for a copy, which has inherited the notes and may contain more than the image. */
+export function ownProvenance(vmid: number, {description}: Readonly<Record<string, unknown>>): Provenance | undefined {
+  const provenance = readProvenance(String(description ?? ''))
+  return provenance?.vmid === vmid ? provenance : undefined
+}
+
+/**
+ * The VMID of the template that gives up its name, while its successor has that name too. The newest build decides,
+ * because a successor can reuse the VMID that an earlier one has freed.
+ */
+export function supersededAmong(namesakes: readonly Provenance[]): number | undefined {
+  return namesakes.toSorted((a, b) => Date.parse(b.builtAt) - Date.parse(a.builtAt))[0]?.replaces
 }
 
 /** Replaces the line in the notes, and keeps all other text. */

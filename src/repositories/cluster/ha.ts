@@ -61,7 +61,7 @@ interface RulesPath {
 
 type StatusPath = Record<'arm-ha' | 'disarm-ha', {$post(parameters: object): Promise<unknown>}>
 
-const sidOf = ({type, vmid}: Pick<Guest, 'type' | 'vmid'>): string => `${type === 'lxc' ? 'ct' : 'vm'}:${vmid}`
+export const sidOf = ({type, vmid}: Pick<Guest, 'type' | 'vmid'>): string => `${type === 'lxc' ? 'ct' : 'vm'}:${vmid}`
 
 /** Guests that HA manages, and the rules about where they run; `/cluster/ha/…` (needs Sys.Audit on `/`). */
 export class HaRepository extends Repository {
@@ -87,9 +87,10 @@ export class HaRepository extends Repository {
     )
   }
 
-  /** `DELETE /cluster/ha/resources/{sid}` */
-  remove(sid: string): ResultAsync<void, Failure> {
-    return requestChange(`remove ${sid} from HA`, () => this.api.cluster.ha.resources.$(sid).$delete())
+  /** `DELETE /cluster/ha/resources/{sid}`. Releases that have `purge` take the guest out of its rules by default. */
+  remove(sid: string, options: {readonly purge?: boolean} = {}): ResultAsync<void, Failure> {
+    const resource: {$delete(parameters: object): Promise<unknown>} = this.api.cluster.ha.resources.$(sid)
+    return requestChange(`remove ${sid} from HA`, () => resource.$delete(options))
   }
 
   /** Queues the request, since 9.2; `POST /cluster/ha/status/disarm-ha`. */

@@ -10,6 +10,7 @@ import {guestNoun, commandTopic} from '../../domain/guest.js'
 import {checkGuestName} from '../../domain/guest/name.js'
 import {checkVmid} from '../../domain/guest/vmid.js'
 import {checkConditions} from '../../domain/guest/wait-condition.js'
+import {withoutGuest} from '../../domain/placement/planned-guest.js'
 import {unknownStorage} from '../../domain/storage/choose.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {PoolRepository} from '../../repositories/cluster/pools.js'
@@ -55,7 +56,8 @@ export function checkRequests<R extends GuestCreateRequest>(
 
     const storages = batches.flatMap(({request}) => possibleStorages(kind, request))
     const resources = yield* pve.repository(Inventory).current({storages})
-    return ok({batches, resources})
+    const leaving = batches.flatMap(({request}) => request.leaving ?? [])
+    return ok({batches, resources: leaving.reduce(withoutGuest, resources)})
   })
 }
 

@@ -219,21 +219,23 @@ export function allocateVmids(
     .map((picked) =>
       guests.map((guest, index) => {
         const {vmid, warnings} = picked[index]!
-        return {...guest, firstVmid: vmid, warnings: [...guest.warnings, ...warnings]}
+        // A replacement is meant to inherit the jobs of its VMID.
+        const inherited = guest.request.handover?.replaces === undefined ? warnings : []
+        return {...guest, firstVmid: vmid, warnings: [...guest.warnings, ...inherited]}
       }),
     )
 }
 
 /**
  * Downloads the source if it is missing, and sends the POST that clones or creates the guest. If the server refuses to
- * clone local disks to the chosen node, the next best node is used.
+ * clone local disks to the chosen node, the next best node is used. If the template was replaced, its successor is.
  */
 export function cloneOrCreate(
   pve: Pve,
   guest: NumberedGuest,
   options: ApplyOptions,
 ): ResultAsync<PendingGuest, Failure> {
-  const {firstVmid, nextNode} = guest
+  const {firstVmid, fromSuccessor, nextNode} = guest
 
   const pending = removingOnFailure(pve, guest, options, async () => {
     const fetched = (await guest.fetchSource?.(options)) ?? ok<FetchedSource>({steps: []})
@@ -244,10 +246,10 @@ export function cloneOrCreate(
     return started.map((running) => ({guest: ready, running, downloads: fetched.value.steps}))
   })
 
+  const placeAgain = (failed: Failure) =>
+    nextNode !== undefined && usesLocalStorage(failed) ? nextNode() : (fromSuccessor?.(failed) ?? errAsync(failed))
   return pending.orElse((failed) =>
-    nextNode !== undefined && usesLocalStorage(failed)
-      ? nextNode().andThen((next) => cloneOrCreate(pve, {...next, firstVmid, warnings: guest.warnings}, options))
-      : errAsync(failed),
+    placeAgain(failed).andThen((next) => cloneOrCreate(pve, {...next, firstVmid, warnings: guest.warnings}, options)),
   )
 }
 

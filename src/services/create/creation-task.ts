@@ -1,9 +1,9 @@
 import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import type {GuestOptions} from '../../domain/guest-config/options.js'
-import {newNonce, withOrigin, type Origin, type Unfinished} from '../../domain/guest-config/origin.js'
 import {guestLabel, type Guest, type GuestType} from '../../domain/guest.js'
 import {configuredName} from '../../domain/guest/identity.js'
+import {newNonce, withOrigin, type Origin, type Unfinished} from '../../domain/guest/origin.js'
 import type {GuestRequirements} from '../../domain/placement/new-guest.js'
 import {GuestRepository, NewGuestRepository, type CloneOptions} from '../../repositories/guest/guests.js'
 import type {Pve} from '../../repositories/pve.js'
@@ -37,7 +37,6 @@ export interface NewGuestRequest extends NewGuestOptions {
   readonly parameters: GuestOptions
   /** Type of the task, if it is not `qmcreate` or `vzcreate`. */
   readonly taskType?: string
-  /** True if a failed task does not remove the guest. Then there is no retry, because it would create a second one. */
   readonly leavesRemains?: true
 }
 
@@ -46,6 +45,8 @@ export interface CloneRequest extends Pick<NewGuestOptions, 'writes'> {
   readonly source: Guest
   /** The notes of the source, which the clone inherits unless its options have others. */
   readonly sourceNotes: unknown
+  /** See `MadeFrom.build`. */
+  readonly sourceBuild?: string
   readonly options: Omit<CloneOptions, 'newid'>
 }
 
@@ -105,7 +106,8 @@ export function cloneTask(pve: Pve, request: CloneRequest & NewGuestOptions, tar
   const {options, source, sourceNotes} = request
   const {node, type} = source
   const mark = {type, nonce: newNonce(pve.clock.random()), pool: options.pool}
-  const origin = {...originOf(request, mark), from: source.template ? source.name : undefined}
+  const made = request.handover?.made && {...request.handover.made, build: request.sourceBuild}
+  const origin = {...originOf(request, mark), made, from: source.template ? source.name : undefined}
   return {
     ...request,
     node: target,

@@ -4,8 +4,33 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {guestLabel, guestNoun, findGuestsByName, vmidIn, type Guest, type GuestType} from '../../domain/guest.js'
 import {ambiguousGuest} from '../../domain/guest/ambiguous.js'
 import {namelessHint} from '../../domain/guest/nameless.js'
+import {ownProvenance, supersededAmong} from '../../domain/template/provenance.js'
 import {homelab, prose, sentences} from '../../domain/text/advice.js'
 import {didYouMean} from '../../domain/text/suggest.js'
+import {GuestRepository} from '../../repositories/guest/guests.js'
+import type {Pve} from '../../repositories/pve.js'
+
+/** Like `findTemplate`, but leaves out an old template that is handing its name to its successor. */
+export async function findCurrentTemplate(
+  pve: Pve,
+  guests: readonly Guest[],
+  type: GuestType,
+  nameOrId: string,
+): Promise<Result<readonly Guest[], Failure>> {
+  const found = findTemplate(guests, type, nameOrId)
+  if (found.isOk() || found.error.kind !== 'ambiguous-name') return found
+
+  const provenanceOf = async (guest: Guest) =>
+    ownProvenance(guest.vmid, await pve.repository(GuestRepository).config(guest).unwrapOr({}))
+  const namesakes = guests.filter(({name, template}) => template && name === nameOrId)
+  const superseded = new Set<number | undefined>()
+  for (const onNode of Map.groupBy(namesakes, ({node}) => node).values()) {
+    if (onNode.length > 1) superseded.add(supersededAmong(compact(await Promise.all(onNode.map(provenanceOf)))))
+  }
+
+  const current = guests.filter((guest) => !namesakes.includes(guest) || !superseded.has(guest.vmid))
+  return findTemplate(current, type, nameOrId)
+}
 
 /**
  * Finds a template by VMID or name. Templates on different nodes can share a name; all are returned, because any of

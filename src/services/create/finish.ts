@@ -7,10 +7,10 @@ import {bootDisk, proxmoxSize, readDisk} from '../../domain/device/disks.js'
 import type {FailureDetails} from '../../domain/failure-details.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import type {GuestOptions} from '../../domain/guest-config/options.js'
-import {readOrigin, withOrigin, withoutOrigin, type CloneMigration} from '../../domain/guest-config/origin.js'
 import {rootOptionsIn, withoutRootOptions} from '../../domain/guest-config/root-options.js'
 import {commandTopic, guestLabel, type GuestOnNode} from '../../domain/guest.js'
 import {configuredName} from '../../domain/guest/identity.js'
+import {readOrigin, withOrigin, withoutOrigin, type CloneMigration} from '../../domain/guest/origin.js'
 import type {WaitCondition} from '../../domain/guest/wait-condition.js'
 import {hasFilledPool} from '../../domain/storage/pool-watch.js'
 import type {TaskReport} from '../../domain/task/task.js'
@@ -354,6 +354,8 @@ export class GuestFinishService extends Service {
       }
 
       if (!isRunning) completeStep(setup, 'start', yield* during(setup, 'start', this.powerOn(setup)))
+
+      if ((firstBoot ?? setupScript) !== undefined) options.onFirstBoot?.()
 
       let {waitFor: conditions = []} = finish
       if (firstBoot !== undefined) {

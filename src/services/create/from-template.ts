@@ -13,10 +13,11 @@ import {checkVolumesKept} from '../../domain/device/replacement.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {gatewayWarnings} from '../../domain/guest-config/gateway.js'
 import type {GuestOptions} from '../../domain/guest-config/options.js'
-import type {CloneMigration, Unfinished} from '../../domain/guest-config/origin.js'
 import {rootOptionsIn} from '../../domain/guest-config/root-options.js'
 import {guestLabel, type Guest, type GuestType} from '../../domain/guest.js'
+import {buildOf} from '../../domain/guest/made-from.js'
 import {guestCommand} from '../../domain/guest/native-command.js'
+import type {CloneMigration, Unfinished} from '../../domain/guest/origin.js'
 import {requiredCpuLevel} from '../../domain/placement/cpu-level.js'
 import {cloneNeeds, guestNeeds} from '../../domain/placement/needs.js'
 import {missing, mostlyEmpty, type VolumeSpaceNeed} from '../../domain/placement/new-guest.js'
@@ -34,10 +35,11 @@ import type {Pve} from '../../repositories/pve.js'
 import {StorageRepository} from '../../repositories/storage/storages.js'
 import {Visibility} from '../access/visibility.js'
 import {privilegedRefusal} from '../guest-config/as-root.js'
+import {Inventory} from '../lookup/inventory.js'
 import {chooseNode} from '../lookup/node.js'
 import {ReachCheck, type ReachNeeds} from '../placement/reach.js'
 import type {CloneRequest} from './creation-task.js'
-import {findTemplate} from './find-template.js'
+import {findCurrentTemplate} from './find-template.js'
 import type {SetupSteps} from './finish.js'
 import type {CloneSettings, CreationSource, PlacedGuest, TemplateClone, UnfinishedGuest} from './kind.js'
 import {migrationNotes, migrationRoutes, nativeMigration} from './migrate-clone.js'
@@ -86,28 +88,71 @@ export function findTemplateSource(
   }
 
   return safeTry(async function* () {
-    const found = findCopies(request, clone, resources)
+    const found = await findCopies(pve, request, clone, resources)
     const copies = found.isOk()
       ? found.value
       : yield* pve.service(Visibility).explain<readonly Guest[]>(found.error, resources.guests.length)
 
     const clones = {...clone, options: optionsIn(clone, resources, request.replace), request, copies, readConfig}
     const routes = await migrationRoutes(pve, clones, resources)
-    return ok(cloneSource(pve, {...clones, routes}))
+    const source = cloneSource(pve, {...clones, routes})
+    const fromSuccessor = (failed: Failure, guest: NamedGuest, planned: ClusterResources, node = request.node) =>
+      withSuccessor(pve, failed, {...clone, copies}, planned)
+        .andThen((now) =>
+          findTemplateSource(pve, {...request, ...defined({node})}, clone, now).map((next) => ({next, now})),
+        )
+        .andThen(({next, now}) => next.chooseNode(guest, now))
+
+    return ok<CreationSource>({
+      chooseNode: (guest, planned) =>
+        source
+          .chooseNode(guest, planned)
+          .map((placed): PlacedGuest => ({
+            ...placed,
+            fromSuccessor: (failed) => fromSuccessor(failed, guest, planned, placed.node),
+          }))
+          .orElse((failed) => fromSuccessor(failed, guest, planned)),
+    })
+  })
+}
+
+/**
+ * Returns the cluster with the template that has taken over the name since it was looked up, or else the failure. A
+ * login that was only granted the old template gets `permission` once that is deleted.
+ */
+function withSuccessor(
+  pve: Pve,
+  failed: Failure,
+  {copies, template, type}: TemplateClone & Pick<Clones, 'copies'>,
+  resources: ClusterResources,
+): ResultAsync<ClusterResources, Failure> {
+  return safeTry(async function* () {
+    if (failed.kind !== 'not-found' && failed.kind !== 'permission') return err(failed)
+
+    const {guests} = yield* pve
+      .repository(Inventory)
+      .current({type})
+      .mapErr(() => failed)
+    const current = (await findCurrentTemplate(pve, guests, type, template)).unwrapOr([])
+    if (current.every(({vmid}) => copies.some((copy) => copy.vmid === vmid))) return err(failed)
+
+    const vmids = new Set([...copies, ...current].map(({vmid}) => vmid))
+    return ok({...resources, guests: [...resources.guests.filter(({vmid}) => !vmids.has(vmid)), ...current]})
   })
 }
 
 /** Finds the template on all nodes that have it, and refuses options that its clones cannot have. */
 function findCopies(
+  pve: Pve,
   request: GuestCreateRequest,
   clone: TemplateClone,
   {guests}: ClusterResources,
-): Result<readonly Guest[], Failure> {
-  return safeTry(function* () {
+): ResultAsync<readonly Guest[], Failure> {
+  return safeTry(async function* () {
     yield* clone.check()
     yield* checkStorage(request, clone.linked)
 
-    const copies = yield* findTemplate(guests, clone.type, clone.template)
+    const copies = yield* await findCurrentTemplate(pve, guests, clone.type, clone.template)
     yield* checkDiskSize(request, copies)
     return ok(copies)
   })
@@ -357,7 +402,8 @@ function buildCloneRequest(
   })
 
   const volumes = linked ? [] : cloneNeeds(type, config, {linked, storage: options.storage})
-  return {source, sourceNotes: config['description'], options, writes: {node: source.node, type, volumes}}
+  const writes = {node: source.node, type, volumes}
+  return {source, sourceNotes: config['description'], sourceBuild: buildOf(source, config), options, writes}
 }
 
 /** The steps between the clone task and the start. Those with nothing to do are absent. */

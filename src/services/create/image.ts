@@ -3,7 +3,7 @@ import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import type {VolumeFile} from '../../domain/file/file.js'
 import type {ImageRef} from '../../domain/file/image.js'
-import {chooseVersion, versionsOf} from '../../domain/file/stored-download.js'
+import {chooseRawVersion, chooseVersion, uncheckedWarning, versionsOf} from '../../domain/file/stored-download.js'
 import {choiceAmong, defaultFileStorage, type StorageChoice} from '../../domain/storage/choose.js'
 import {enableContentHint} from '../../domain/storage/enable-content.js'
 import {holdsFiles, type NodeStorage} from '../../domain/storage/storage.js'
@@ -39,7 +39,7 @@ export class ImageService extends Service {
   private readonly arrivals = this.pve.service(FileTransfers)
   private readonly downloads = this.pve.repository(DownloadRepository)
 
-  /** Checks whether a node already has the file. If the name contains no checksum, the sizes are compared. */
+  /** Checks whether a node already has the file. If the name contains no checksum, the web server is asked. */
   async find(
     {checksum, file: plainName, url}: ImageUrl,
     node: string,
@@ -50,12 +50,24 @@ export class ImageService extends Service {
 
     const fileNamed = (name: string) => ({node, storage, shared, choice, name, volume: `${storage}:import/${name}`})
     const stored = versionsOf(plainName, listed.value)
-    if (stored.length === 0 || checksum !== undefined) {
+    // A node reports only the size of a URL, so this machine asks for the rest.
+    const isRaw = checksum === undefined && plainName.endsWith('.raw')
+    const head = isRaw ? await this.pve.externalNetwork.images.head({location: url, stem: plainName}) : undefined
+    const validator = head?.unwrapOr(undefined)?.validator
+    if (validator === undefined && (stored.length === 0 || checksum !== undefined)) {
       return ok({...fileNamed(plainName), present: stored.length > 0, outdated: []})
     }
 
-    const sizeBytes = (await this.downloads.facts(node, url)).unwrapOr(undefined)?.sizeBytes
-    const {current, name, warning} = chooseVersion({url, name: plainName, sizeBytes, isCompressed: false}, stored)
+    const bySize = async () => {
+      const sizeBytes = (await this.downloads.facts(node, url)).unwrapOr(undefined)?.sizeBytes
+      const chosen = chooseVersion({url, name: plainName, sizeBytes, isCompressed: false}, stored)
+      const doubt =
+        isRaw && chosen.current ? uncheckedWarning(chosen.current, `cannot get the date of ${url}`) : undefined
+      return {...chosen, warning: chosen.warning ?? doubt}
+    }
+
+    const {current, name, warning} =
+      validator === undefined ? await bySize() : chooseRawVersion(plainName, validator, stored)
     const present = current !== undefined
     return ok({...fileNamed(name), present, outdated: present ? [] : stored, warning})
   }

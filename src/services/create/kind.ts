@@ -3,10 +3,10 @@ import type {ClusterResources} from '../../domain/cluster/resources.js'
 import type {RequestedSettings} from '../../domain/create/differences.js'
 import type {Failure} from '../../domain/failure.js'
 import type {GuestOptions} from '../../domain/guest-config/options.js'
-import type {Unfinished} from '../../domain/guest-config/origin.js'
 import type {RootOptions} from '../../domain/guest-config/root-options.js'
 import type {Guest, GuestType} from '../../domain/guest.js'
 import type {NativeLine} from '../../domain/guest/native-command.js'
+import type {Unfinished} from '../../domain/guest/origin.js'
 import type {StorageNeed, VolumeSpaceNeed} from '../../domain/placement/new-guest.js'
 import type {Prose} from '../../domain/text/advice.js'
 import type {Pve} from '../../repositories/pve.js'
@@ -109,6 +109,8 @@ export interface PlacedGuest extends NamedGuest, GuestPlace {
     | {readonly kind: 'create'; readonly parameters: GuestOptions}
   /** Places a clone again, without its node. Absent if that is the node of its source. */
   readonly nextNode?: () => ResultAsync<PlacedGuest, Failure>
+  /** Places a clone again if its request has failed because its template was replaced. Otherwise returns that failure. */
+  readonly fromSuccessor?: (failed: Failure) => ResultAsync<PlacedGuest, Failure>
   /** The steps between the creation and the start. */
   readonly setup: SetupSteps
   /** What `--if-not-exists` needs to finish the guest after an interruption; absent if that is not possible. */

@@ -5,11 +5,12 @@ import type {VmHardware} from '../../domain/create/vm-hardware.js'
 import type {ImageRef} from '../../domain/file/image.js'
 import type {UnresolvedImage} from '../../domain/file/published-image.js'
 import type {CloudInitSpec} from '../../domain/guest-config/cloud-init.js'
-import type {Origin} from '../../domain/guest-config/origin.js'
 import type {GuestType} from '../../domain/guest.js'
+import type {Origin} from '../../domain/guest/origin.js'
 import type {WaitCondition} from '../../domain/guest/wait-condition.js'
 import {startMemory} from '../../domain/placement/facts.js'
 import type {NodeRequirements} from '../../domain/placement/placement.js'
+import type {LeavingGuest} from '../../domain/placement/planned-guest.js'
 import type {Advice} from '../../domain/text/advice.js'
 import type {Secret} from '../../domain/text/secret.js'
 import type {NodeShell} from '../node/node-shell.js'
@@ -55,6 +56,8 @@ export interface GuestCreateRequest {
   readonly becomesTemplate?: boolean
   /** Present if the caller completes the guest. The guest then stays marked as unfinished. */
   readonly handover?: Handover | undefined
+  /** Guests that the caller deletes first. Their VMIDs, names, addresses, memory and space count as free. */
+  readonly leaving?: readonly LeavingGuest[]
   /** Returns the user's name for an API option, for error messages. */
   readonly fieldName?: (option: string) => string
   /** True if root@pam is logged in with a ticket (docs/proxmox/api.md, "Only root@pam"). */
@@ -66,7 +69,7 @@ export interface GuestCreateRequest {
 }
 
 /** The data to store in the guest's marker when the caller finishes the guest itself. */
-export type Handover = Pick<Origin, 'set'>
+export type Handover = Pick<Origin, 'made' | 'replaces' | 'set'>
 
 /** A request, and how many guests to create. Without a count, a single guest gets the name unchanged. */
 export interface GuestBatch<R> {

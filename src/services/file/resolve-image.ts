@@ -127,7 +127,7 @@ export class ImageResolver extends Service {
     {nodes}: ClusterResources,
   ): Promise<number | undefined> {
     if (!(await this.isFetchedByNode(image).unwrapOr(false))) {
-      return (await this.pve.externalNetwork.images.size(image)).unwrapOr(undefined)
+      return (await this.pve.externalNetwork.images.head(image)).unwrapOr(undefined)?.sizeBytes
     }
 
     const node = stored?.nodes[0] ?? nodes.find(({status}) => status === 'online')?.node ?? ''

@@ -29,10 +29,10 @@ import {
   checkNoRawLxcKey,
 } from '../../domain/guest-config/keys.js'
 import type {GuestOptions} from '../../domain/guest-config/options.js'
-import {readOrigin, withOrigin, type Origin} from '../../domain/guest-config/origin.js'
 import {needsRoot, rootOptionsIn, withoutRootOptions} from '../../domain/guest-config/root-options.js'
 import {commandTopic, guestLabel, type Guest, type GuestType} from '../../domain/guest.js'
 import {checkGuestName} from '../../domain/guest/name.js'
+import {readOrigin, withOrigin, type Origin} from '../../domain/guest/origin.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {MASK} from '../../domain/text/mask.js'
 import type {Secret} from '../../domain/text/secret.js'

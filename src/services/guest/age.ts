@@ -1,8 +1,8 @@
 import {ok, type Result} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
-import {createdAt} from '../../domain/guest-config/origin.js'
 import type {Guest} from '../../domain/guest.js'
 import {combineSelectors} from '../../domain/guest/choose.js'
+import {createdAt} from '../../domain/guest/origin.js'
 import {fanOut} from '../operation/fan-out.js'
 import {Service} from '../service.js'
 

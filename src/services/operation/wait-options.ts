@@ -26,6 +26,8 @@ export interface WaitOptions {
    */
   readonly onCritical?: (left: Prose) => () => void
   readonly onStep?: (step: OperationStep) => void
+  /** Called when a new guest has started, and only its user data is left to wait for. */
+  readonly onFirstBoot?: () => void
   /** True if no percentages are shown. Each task is then one step, and its log is not read for progress. */
   readonly stepsOnly?: boolean
   /** Called periodically with the new log lines of a long task. */

@@ -1,9 +1,11 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import {compact} from '../../domain/compact.js'
+import {defined} from '../../domain/defined.js'
 import {prefixed, withDetails, type Failure} from '../../domain/failure.js'
 import {resourceTitle, type Desired, type Resource} from '../../domain/resource/resource.js'
 import {makePlan, type ApplyOptions, type Plan, type TaskResult} from '../operation/plan.js'
 import {Service} from '../service.js'
+import {afterWriting} from './compare.js'
 import {Execution, inOrder} from './execute.js'
 import type {ApplySettings} from './kind.js'
 import {refusalFailure, reportOf, type ResourceReport} from './report.js'
@@ -25,6 +27,10 @@ export interface Applied extends TaskResult {
   readonly restarted: readonly string[]
   /** Resources that still differ, cannot be read, or have pending settings. */
   readonly remaining: readonly ResourceReport[]
+  /** Guests that were made from something else than their files name. Absent if there are none. */
+  readonly outdated?: readonly Pick<ResourceReport, 'id' | 'kind' | 'notes' | 'outdated' | 'title'>[]
+  /** Titles of the guests that `--replace` has left alone, because they match their files. Absent if there are none. */
+  readonly skipped?: readonly string[]
 }
 
 /** True if a resource is not known to be in its desired state. */
@@ -70,7 +76,7 @@ export class ApplyService extends Service {
         .flatMap((done) => checked.filter(({change}) => change === done))
         .map((entry) => reportOf(entry, entry.assessment))
     const desired = checked.map((entry) => ({...entry.desired, id: entry.present?.id ?? entry.desired.id}))
-    const compareAgain = () => compareAll(desired, {...execution.context(), sendSecrets: false})
+    const compareAgain = () => compareAll(desired, afterWriting(execution.context()))
     return safeTry(async function* () {
       yield* await execution.run()
       let result = context.changes.length === 0 ? {comparisons: checked, unknown: []} : await compareAgain()
@@ -89,12 +95,22 @@ export class ApplyService extends Service {
       const reports = [...result.comparisons.map((comparison) => reportOf(comparison)), ...result.unknown, ...others]
       const remaining = reports.filter((report) => differs(report) || report.pending !== undefined)
       const changed = execution.done.length + waiting.length > 0
+      const outdated = reports
+        .filter((report) => report.outdated !== undefined)
+        .map(({id, kind, notes, outdated: reasons, title}) => ({
+          kind,
+          ...defined({id, notes, outdated: reasons}),
+          title,
+        }))
+      const skipped = checked.filter(({isSkipped}) => isSkipped).map((entry) => reportOf(entry).title)
       return ok({
         ok: !remaining.some(differs),
         changed,
         applied: applied(),
         restarted: waiting.map(resourceTitle),
         remaining,
+        ...(outdated.length > 0 && {outdated}),
+        ...(skipped.length > 0 && {skipped}),
       })
     }).mapErr((cause) => withDetails(cause, {applied: applied(), planned: context.changes.length}))
   }

@@ -4,18 +4,8 @@ import type {Failure} from '../../domain/failure.js'
 import {isMasked} from '../../domain/resource/masks.js'
 import {stateOf, type Change, type Desired, type Resource} from '../../domain/resource/resource.js'
 import {applyPatch} from '../../domain/resource/settings.js'
-import type {PlanContext} from './kind.js'
+import type {Comparison, PlanContext} from './kind.js'
 import {resourceKindOf} from './stages.js'
-
-/** The desired state of a resource, compared with its current state. */
-export interface Comparison {
-  readonly desired: Desired
-  readonly present: Resource | undefined
-  /** Absent if there is nothing to do. */
-  readonly change?: Change
-  /** Describes the work that an interrupted run left undone. */
-  readonly unfinished?: string
-}
 
 /**
  * Reads a resource and works out what has to change. Fails with the failure of the read; the resource must then be
@@ -50,15 +40,21 @@ export function compareResource(desired: Desired, context: PlanContext): ResultA
       actionFor(desired, present, keys.length + secrets.length > 0) ?? (unfinished === undefined ? undefined : 'finish')
     const isUnfinished = unfinished !== undefined
     const id = present?.id ?? desired.id
-    return ok({
+    const comparison = {
       desired,
       present,
       ...(action !== undefined && {
         change: {kind: desired.kind, id, action, desired, present, settings, keys, secrets, isUnfinished},
       }),
       ...(unfinished !== undefined && {unfinished}),
-    })
+    }
+    return kind.review?.(comparison, context) ?? ok(comparison)
   })
+}
+
+/** The context to compare again after a write. Sent secrets and replacements are then no longer changes. */
+export function afterWriting<Context extends PlanContext>(context: Context): Context {
+  return {...context, sendSecrets: false, replace: undefined}
 }
 
 function actionFor({isAbsent}: Desired, present: Resource | undefined, differs: boolean): Change['action'] | undefined {

@@ -9,8 +9,10 @@ import type {Plan} from '../operation/plan.js'
 import {Service} from '../service.js'
 import {ApplyService, type Applied, type Diff} from './apply.js'
 import {guestIndex, unreachableGuests} from './guest/lookup.js'
+import {forgetReplacements} from './guest/records.js'
 import type {ApplySettings} from './kind.js'
 import {isGuest} from './kinds/checks.js'
+import {requireSameCheckout} from './other-set.js'
 import {inParallel, Readers} from './read.js'
 import type {ResourceReport} from './report.js'
 import {resourceKindOf} from './stages.js'
@@ -32,13 +34,16 @@ export class DestroyService extends Service {
       const guests = desired.filter(isGuest)
       const silent = yield* unrelatedGuests(reader, guests)
       const unrelated = new Set(silent.map(({vmid}) => String(vmid)))
-      const plan = yield* this.pve.service(ApplyService).plan([], {...settings, prune: true, unrelated})
 
-      // The plan already reports the guests that cannot be read.
+      // The plan reports the guests that cannot be read.
       const described = guests.filter(({isAbsent}) => !isAbsent)
       const found = await inParallel(described, (guest) =>
         resourceKindOf(guest).read(reader, guest.id).unwrapOr(undefined),
       )
+      const matched = described.map((guest, index) => ({desired: guest, present: found[index]}))
+      yield* await requireSameCheckout(matched, {...settings, reader})
+
+      const plan = yield* this.pve.service(ApplyService).plan([], {...settings, prune: true, unrelated})
       const kept = compact(found)
         .filter(({set}) => set !== settings.set)
         .map((guest) => keptReport(guest, settings.set))
@@ -48,7 +53,11 @@ export class DestroyService extends Service {
         ...plan,
         warnings: [...plan.warnings, ...warnings],
         preview: {resources: [...plan.preview.resources, ...kept]},
-        apply: (options) => plan.apply(options).map((applied) => ({...applied, kept})),
+        apply: (options) =>
+          plan
+            .apply(options)
+            .andThrough(() => forgetReplacements(settings))
+            .map((applied) => ({...applied, kept})),
       })
     })
   }

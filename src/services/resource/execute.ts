@@ -1,12 +1,20 @@
 import {err, errAsync, ok, okAsync, Result, ResultAsync, safeTry} from 'neverthrow'
 import {compact} from '../../domain/compact.js'
 import {fail, failure, prefixed, type Failure} from '../../domain/failure.js'
+import type {UserData} from '../../domain/guest-config/user-data.js'
 import {byName} from '../../domain/resource/format.js'
-import {resourceTitle, stateOf, type Change, type SecretReference} from '../../domain/resource/resource.js'
+import {parseUserDataOf} from '../../domain/resource/guest/user-data.js'
+import {
+  resourceTitle,
+  stateOf,
+  type Change,
+  type Desired,
+  type SecretReference,
+} from '../../domain/resource/resource.js'
 import {sentences} from '../../domain/text/advice.js'
 import {fanOut} from '../operation/fan-out.js'
 import type {ApplyOptions} from '../operation/plan.js'
-import {compareResource} from './compare.js'
+import {afterWriting, compareResource} from './compare.js'
 import type {PlanContext, ResourceStage, WriteContext} from './kind.js'
 import {acceptOtherJob} from './other-job.js'
 import {inParallel} from './read.js'
@@ -22,9 +30,13 @@ interface Batch {
 /** Puts changes in dependency order: creations and updates, then deletions in reverse, then the last stages. */
 export function inOrder(changes: readonly Change[]): Batch[] {
   const rank = (change: Change) => resourceKindOf(change).rank?.(change) ?? 0
+  // The guests of a group are replaced by their numbers, whatever their VMIDs are.
+  const nameOf = ({action, desired, id}: Change) => (action === 'replace' ? desired.id : id)
   const batches = STAGES.map((stage) => {
     const sorted = stage.kinds.flatMap(({kind}) =>
-      changes.filter((change) => change.kind === kind).sort((a, b) => rank(a) - rank(b) || byName(a.id, b.id)),
+      changes
+        .filter((change) => change.kind === kind)
+        .sort((a, b) => rank(a) - rank(b) || byName(nameOf(a), nameOf(b))),
     )
     const writes = sorted.filter(({action}) => action !== 'delete')
     const deletions = sorted.filter(({action}) => action === 'delete').reverse()
@@ -44,6 +56,7 @@ export class Execution {
   /** The changes that are complete. */
   readonly done: Change[] = []
   readonly #secrets = new Map<SecretReference, string>()
+  readonly #userData = new Map<SecretReference | undefined, UserData>()
 
   /** @param risky the changes that can block access to the nodes */
   constructor(
@@ -56,8 +69,15 @@ export class Execution {
   context(): WriteContext {
     const secretsOf = ({secrets}: Change) =>
       Object.fromEntries(secrets.map((reference) => [reference.key, this.#secrets.get(reference) ?? '']))
-    const writeEarly = (change: Change) => this.write(change)
-    return {...this.plan, reader: this.plan.reader.fresh(), wait: this.wait, secretsOf, writeEarly}
+    return {
+      ...this.plan,
+      reader: this.plan.reader.fresh(),
+      wait: this.wait,
+      secretsOf,
+      userDataOf: ({userDataCommand}) => this.#userData.get(userDataCommand),
+      writeEarly: (change) => this.writeEarly(change),
+      reach: (goal) => reach(goal, this.context()),
+    }
   }
 
   async run(): Promise<Result<void, Failure>> {
@@ -65,7 +85,8 @@ export class Execution {
     if (secrets.isErr()) return secrets
 
     for (const batch of inOrder(this.plan.changes)) {
-      const run = () => new ResultAsync(this.runBatch(batch))
+      const open = batch.changes.filter((change) => !this.done.includes(change))
+      const run = () => new ResultAsync(this.runBatch({...batch, changes: open}))
       const guard = batch.changes.some((change) => this.risky.has(change)) ? this.plan.guard : undefined
       const result = await (guard?.(batch.changes, run) ?? run())
       if (result.isErr()) return result
@@ -77,19 +98,35 @@ export class Execution {
   }
 
   /** Reads all secrets up front, so that an unreadable secret stops the run before its first write. */
-  private async readSecrets(): Promise<Result<void, Failure>> {
-    const needed = this.plan.changes.filter(({isUnfinished, secrets}) => secrets.length > 0 || isUnfinished === true)
-    for (const {desired} of needed) {
-      for (const reference of desired.secrets) {
-        const secret = await (this.plan.readSecret?.(reference, desired) ??
-          fail('usage', 'secrets are not available here'))
-        if (secret.isErr()) return err(prefixed(`${resourceTitle(desired)}: ${reference.field}`, secret.error))
+  private readSecrets(): ResultAsync<void, Failure> {
+    const {plan} = this
+    const [secrets, userData] = [this.#secrets, this.#userData]
+    return safeTry(async function* () {
+      for (const {action, desired, isUnfinished, secrets: sent} of plan.changes) {
+        const labelled =
+          ({field}: SecretReference) =>
+          (cause: Failure) =>
+            prefixed(`${resourceTitle(desired)}: ${field}`, cause)
+        const read = async (reference: SecretReference) => {
+          const secret = await (plan.readSecret?.(reference, desired) ??
+            fail('usage', 'secrets are not available here'))
+          return secret.map((value) => value.reveal()).mapErr(labelled(reference))
+        }
 
-        this.#secrets.set(reference, secret.value.reveal())
+        const isNew = action === 'create' || action === 'replace' || isUnfinished === true
+        for (const reference of isNew || sent.length > 0 ? desired.secrets : []) {
+          secrets.set(reference, yield* await read(reference))
+        }
+
+        const command = isNew ? desired.userDataCommand : undefined
+        if (command === undefined) continue
+
+        const parsed = await parseUserDataOf(desired, yield* await read(command), 'its output')
+        userData.set(command, yield* parsed.mapErr(labelled(command)))
       }
-    }
 
-    return ok(undefined)
+      return ok()
+    })
   }
 
   private async runBatch({changes, stage}: Batch): Promise<Result<void, Failure>> {
@@ -131,9 +168,10 @@ export class Execution {
       const open = planned.filter((change) => !done.includes(change))
       const writes = yield* plan(compact(rechecked), context)
 
-      const write = (change: Change) => {
+      // User data may wait for another guest of the same run, as an agent does for its server.
+      const write = (change: Change, release: () => void) => {
         wait.onStep?.({text: stepOf(change)})
-        return writes[open.indexOf(change)]!()
+        return writes[open.indexOf(change)]!({...wait, onFirstBoot: release})
           .orElse(recovery(change, context))
           .andTee(() => done.push(change))
       }
@@ -151,6 +189,12 @@ export class Execution {
       for (const change of open) yield* writeRest(change, later).mapErr((cause) => about(change, cause))
       return ok(undefined)
     })
+  }
+
+  /** A deletion is not checked again in its turn, because another guest may have the VMID by then. */
+  private writeEarly(change: Change): ResultAsync<void, Failure> {
+    if (change.action !== 'delete') return this.write(change)
+    return this.done.includes(change) ? okAsync() : this.write(change).andTee(() => this.done.push(change))
   }
 
   private write(planned: Change): ResultAsync<void, Failure> {
@@ -186,22 +230,30 @@ function writeChange(planned: Change, freshContext: () => WriteContext): ResultA
     if (change === undefined) return ok(undefined)
 
     yield* kind.write(change, context)
-    return change.action === 'create' ? writeRest(change, freshContext()) : ok(undefined)
+    return change.action === 'create' || change.action === 'replace' ? writeRest(change, freshContext()) : ok(undefined)
   })
 }
 
 /** Updates the settings of a new resource that still differ. */
 function writeRest({desired}: Change, context: WriteContext): ResultAsync<void, Failure> {
-  const later = {...context, sendSecrets: false}
+  const later = afterWriting(context)
   return compareResource(desired, later).andThen(({change}) =>
     change === undefined || change.action === 'create' ? ok(undefined) : resourceKindOf(change).write(change, later),
   )
 }
 
+function reach(goal: Desired, context: WriteContext): ResultAsync<void, Failure> {
+  return compareResource(goal, context).andThen(({change}) =>
+    change === undefined ? ok() : resourceKindOf(change).write(change, context),
+  )
+}
+
 /** Reads a resource again, and returns the part of its change that is still needed. */
 function recheck(planned: Change, context: PlanContext): ResultAsync<Change | undefined, Failure> {
+  // Nothing is replaced that the plan did not show.
+  const replace = planned.action === 'replace' ? context.replace : undefined
   // A guest that was found by its name keeps its VMID for the rest of the run.
-  return compareResource({...planned.desired, id: planned.id}, context).andThen(({change}) =>
+  return compareResource({...planned.desired, id: planned.id}, {...context, replace}).andThen(({change}) =>
     change === undefined ? ok(undefined) : requireUnchanged(planned, change, context).map(() => change),
   )
 }
@@ -221,6 +273,9 @@ function requireUnchanged(planned: Change, change: Change, {reader}: PlanContext
     }
 
     if (planned.present === undefined) return conflict('someone else has created it')
+
+    const isOtherGuest = planned.present.origin?.createdMs !== change.present.origin?.createdMs
+    if (change.action === 'replace' && isOtherGuest) return conflict('someone else has replaced it')
 
     const [before, now] = [stateOf(planned.present), stateOf(change.present)]
     const changed = change.keys.find((key) => canonical(key, before[key]) !== canonical(key, now[key]))

@@ -1,6 +1,9 @@
 import type {Result, ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
+import type {UserData} from '../../domain/guest-config/user-data.js'
+import type {Outdated} from '../../domain/guest/made-from.js'
 import type {Format} from '../../domain/resource/format.js'
+import type {ReplacementRecord} from '../../domain/resource/guest/replacement.js'
 import type {StagedRecords} from '../../domain/resource/network/staged-record.js'
 import type {Change, Desired, Resource, ResourceId, SecretReference} from '../../domain/resource/resource.js'
 import type {Patch, Settings, Value} from '../../domain/resource/settings.js'
@@ -52,6 +55,8 @@ export interface ResourceKind extends Format {
     present: Resource | undefined,
     context: PlanContext,
   ): ResultAsync<string | undefined, Failure>
+  /** Completes a comparison with what the settings do not show, such as the source of a guest. */
+  review?(comparison: Comparison, context: PlanContext): ResultAsync<Comparison, Failure>
   /** Waits while another job is creating the resource, and gives up if that job seems to have ended. */
   awaitCreation?(change: Change, context: WriteContext): Promise<Result<void, Failure>>
   /** Facts to report that are not differences, such as a guest that has moved to another node. */
@@ -68,6 +73,21 @@ export interface ResourceKind extends Format {
   restart?(resource: Resource, context: WriteContext): ResultAsync<void, Failure>
   /** True if the file set with this name created the resource. Kinds without this method are never pruned. */
   belongsTo?(resource: Resource, set: string): boolean
+}
+
+/** The desired state of a resource, compared with its current state. */
+export interface Comparison {
+  readonly desired: Desired
+  readonly present: Resource | undefined
+  /** Absent if there is nothing to do. */
+  readonly change?: Change
+  /** Describes the work that an interrupted run left undone. */
+  readonly unfinished?: string
+  /** How a guest was made from something else than its file names. That is no difference. */
+  readonly outdated?: readonly Outdated[]
+  /** True for a guest that was to be replaced, but is known to match its file. */
+  readonly isSkipped?: boolean
+  readonly notes?: readonly string[]
 }
 
 /** The members of a kind that the history uses. */
@@ -127,6 +147,13 @@ export interface Assessment {
 export interface ApplySettings {
   /** Name of the set of files. Guests that it creates are marked with it. */
   readonly set?: string
+  /** True if `set` comes from the path of the files, so that another checkout of them has another one. */
+  readonly isSetDerived?: boolean
+  /** The names of the guests and groups to delete and create again. */
+  readonly replace?: readonly string[] | undefined
+  /** Also replace the guests that are known to match their files. */
+  readonly force?: boolean
+  readonly replacements?: ReplacementRecords
   /** Delete the guests that `set` has created and that are no longer described. */
   readonly prune?: boolean
   /** The VMIDs of guests that cannot be read, and are taken not to belong to `set`. */
@@ -161,6 +188,14 @@ export interface ApplySettings {
   readonly guard?: (changes: readonly Change[], run: () => ResultAsync<void, Failure>) => ResultAsync<void, Failure>
 }
 
+/** The replacements that this machine has begun and not finished. */
+export interface ReplacementRecords {
+  fileOf(vmid: number): string
+  list(): Result<ReplacementRecord[], Failure>
+  save(record: ReplacementRecord): Result<void, Failure>
+  remove(vmid: number): Result<void, Failure>
+}
+
 /** A VM whose template was not found. */
 export interface MissingSource {
   readonly pve: Pve
@@ -190,6 +225,8 @@ export interface PlanContext extends ApplySettings {
   readonly described?: readonly Desired[]
   /** Once the plan is made: the nodes that it shows for new guests, by `keyOf`. */
   readonly plannedNodes?: ReadonlyMap<string, string>
+  /** While the plan is applied: the output of a guest's `userDataCommand`. */
+  userDataOf?(desired: Desired): UserData | undefined
 }
 
 export interface WriteContext extends PlanContext {
@@ -198,9 +235,11 @@ export interface WriteContext extends PlanContext {
   secretsOf(change: Change): Readonly<Record<string, string>>
   /** Makes another change of the plan before its turn, when it then has nothing left to do. */
   writeEarly(change: Change): ResultAsync<void, Failure>
+  /** Brings a resource that no file describes into a state. */
+  reach(goal: Desired): ResultAsync<void, Failure>
 }
 
-export type PlannedWrite = () => ResultAsync<void, Failure>
+export type PlannedWrite = (wait: ApplyOptions) => ResultAsync<void, Failure>
 
 /** Kinds that are changed together. */
 export interface ResourceStage {

@@ -2,7 +2,7 @@ import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import {resourceTitle, type Change} from '../../domain/resource/resource.js'
 import {isCausedByOtherClient} from '../../repositories/failure.js'
-import {compareResource} from './compare.js'
+import {afterWriting, compareResource} from './compare.js'
 import type {WriteContext} from './kind.js'
 import {resourceKindOf} from './stages.js'
 
@@ -15,7 +15,7 @@ export function acceptOtherJob(change: Change, cause: Failure, context: WriteCon
     if ((change.action !== 'create' && change.action !== 'finish') || !isCausedByOtherClient(cause)) return err(cause)
 
     yield* (await resourceKindOf(change).awaitCreation?.(change, context)) ?? ok()
-    const now = await compareResource(change.desired, {...context, reader: context.reader.fresh(), sendSecrets: false})
+    const now = await compareResource(change.desired, afterWriting({...context, reader: context.reader.fresh()}))
     if (now.isErr() || now.value.present === undefined || now.value.change !== undefined) return err(cause)
 
     context.wait.onNote?.(`another job has created ${resourceTitle(now.value.present)}`)

@@ -1,6 +1,7 @@
 import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import {failure, type Failure} from '../../domain/failure.js'
+import type {Outdated} from '../../domain/guest/made-from.js'
 import {creationDifferences, settingDifferences} from '../../domain/resource/differences.js'
 import {pathOf, toDocument} from '../../domain/resource/format.js'
 import {
@@ -14,8 +15,7 @@ import {
 } from '../../domain/resource/resource.js'
 import {joinProse, prose, sentences, type Prose} from '../../domain/text/advice.js'
 import {asRecord} from '../../domain/unknown-value.js'
-import type {Comparison} from './compare.js'
-import type {Assessment, Refusal} from './kind.js'
+import type {Assessment, Comparison, Refusal} from './kind.js'
 import {resourceKindOf} from './stages.js'
 
 /** A refusal with its position in the files. */
@@ -48,6 +48,8 @@ export interface ResourceReport {
   readonly secrets?: readonly string[]
   /** Keys of secrets, which cannot be read back. */
   readonly notCompared?: readonly string[]
+  /** How a guest was made from something else than its file names. Only `--replace` changes that. */
+  readonly outdated?: readonly Outdated[]
   readonly notes?: readonly string[]
   readonly warnings?: readonly Prose[]
   /** What `undo` cannot revert. */
@@ -69,10 +71,12 @@ export function reportOf(comparison: Comparison, assessment: Assessment = {}, sh
       ? Object.keys(present?.settings ?? {}).filter((key) => !Object.hasOwn(named, key))
       : []
   const sent = change?.secrets ?? []
-  const stays = (key: string) => !desired.isAbsent && change?.keys.includes(key) !== true
+  const stays = (key: string) =>
+    !desired.isAbsent && change?.action !== 'replace' && change?.keys.includes(key) !== true
   const pending = unlessEmpty(present?.pending?.filter(stays).map((key) => fileKeyOf(present, key)))
-  const notes = compact([unfinished, present && kind.notes?.(desired, present)]).flat()
-  const sources = change?.action === 'create' ? creationDifferences(kind, desired.document) : []
+  const notes = compact([unfinished, comparison.notes, present && kind.notes?.(desired, present)]).flat()
+  const isNew = change?.action === 'create' || change?.action === 'replace'
+  const sources = isNew ? creationDifferences(kind, desired.document) : []
   return defined({
     kind: desired.kind,
     id: present?.id ?? desired.id,
@@ -86,6 +90,7 @@ export function reportOf(comparison: Comparison, assessment: Assessment = {}, sh
     notCompared: unlessEmpty(
       desired.secrets.filter((secret) => !desired.isAbsent && !sent.includes(secret)).map(({field}) => field),
     ),
+    outdated: unlessEmpty(comparison.outdated),
     notes: unlessEmpty([...notes, ...(assessment.notes ?? [])]),
     warnings: unlessEmpty(assessment.warnings),
     irreversible: unlessEmpty(assessment.irreversible),

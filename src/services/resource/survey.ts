@@ -12,10 +12,10 @@ import {
 } from '../../domain/resource/resource.js'
 import {prose} from '../../domain/text/advice.js'
 import type {Pve} from '../../repositories/pve.js'
-import {compareResource, type Comparison} from './compare.js'
-import type {ApplySettings, Assessment, PlanContext} from './kind.js'
+import {compareResource} from './compare.js'
+import type {ApplySettings, Assessment, Comparison, PlanContext} from './kind.js'
 import {combined, isGuest} from './kinds/checks.js'
-import {assessOtherSet} from './other-set.js'
+import {assessOtherSet, requireSameCheckout} from './other-set.js'
 import {inParallel, readAll, Readers} from './read.js'
 import {assessReferences} from './references.js'
 import {fileKeyOf, unknownReport, type ResourceReport} from './report.js'
@@ -48,6 +48,10 @@ export function surveyCluster(
     const reading = {...settings, reader: yield* pve.service(Readers).open(), changes: []}
     const {comparisons, unknown} = await compareAll(desired, reading)
     yield* requireDistinct(comparisons)
+    if (settings.prune === true || settings.replace !== undefined) {
+      yield* await requireSameCheckout(comparisons, reading)
+    }
+
     const rest = await surveyRest(comparisons, unknown, reading, showsUnmanaged)
     const all = [...rest.comparisons, ...rest.pruned]
     const context = {...reading, changes: compact(all.map(({change}) => change)), described: desired}
@@ -151,7 +155,9 @@ async function assess(comparison: Comparison, all: readonly Comparison[], contex
   // The other checks would suggest ways to delete it anyway.
   if (ofOtherSet.refusals !== undefined) return {...comparison, assessment: ofOtherSet}
 
-  const assessed = await resourceKindOf(change).assess(change, context)
+  const isNewMember = change.action === 'create' && change.desired.document['count'] !== undefined
+  const checkout = isNewMember ? await requireSameCheckout(all, context) : ok()
+  const assessed = await checkout.asyncAndThen(() => resourceKindOf(change).assess(change, context))
   const own: Assessment = assessed.isOk() ? assessed.value : {refusals: [{failure: assessed.error}]}
   const assessment = {...own, ...combined([ofOtherSet, own, await assessReferences(change, context)])}
   const {refusals = []} = assessment

@@ -5,7 +5,7 @@ import {dictionary} from '../../domain/dictionary.js'
 import {fail, failAsync, failure, type Failure} from '../../domain/failure.js'
 import {describeStorage} from '../../domain/storage/affinity.js'
 import {allowsContent, isUnlisted} from '../../domain/storage/content.js'
-import type {NodeStorage} from '../../domain/storage/storage.js'
+import {isThick, type NodeStorage} from '../../domain/storage/storage.js'
 import {homelab, prose} from '../../domain/text/advice.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
 import {formatSize} from '../../domain/text/size.js'
@@ -168,11 +168,6 @@ function fits(
 
   const full = insufficientSpace(state, node, bytes, overcommit)
   return full === undefined ? ok(state) : err(full)
-}
-
-/** True if a storage allocates the full size of a volume at once, so that later writes cannot fill it. */
-export function isThick({type}: Pick<StorageState, 'type'>): boolean {
-  return type === 'iscsi' || type === 'lvm'
 }
 
 /** `no-capacity` if a new volume does not fit; `overcommit` allows it on a thin storage. */

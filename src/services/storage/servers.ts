@@ -52,19 +52,25 @@ export class StorageServers extends Service {
     configs: readonly Config[],
     targets: readonly string[],
   ): Promise<Result<void, Failure>> {
-    if (targets.length === 0) return ok()
+    const served = await this.firstServed(guest, configs, targets)
+    if (served === undefined) return ok()
 
-    const storages = await this.pve.repository(StorageRepository).list().unwrapOr([])
-    const states = configs.map((config) => ({guest, config}))
-    const [storage] = (await this.servedBy(states, storages, [...targets])).get(guest.vmid) ?? []
-    if (storage === undefined) return ok()
-
-    const server = serverOfStorage(storage, {storages})
+    const {server, storage} = served
     const reason = `it is the server of that storage (${server}), and could not start again`
     return fail('refused', `cannot put a disk of ${guestLabel(guest)} on storage "${storage}": ${reason}`, {
       hint: 'Choose another storage. If another machine is the server, change the name or address of this guest',
       details: {reason: 'serves-storage', vmid: guest.vmid, storage, server},
     })
+  }
+
+  /** The first of these storages that a guest serves, and that is therefore gone with it. */
+  async firstServed(guest: Guest, configs: readonly Config[], names: readonly string[]) {
+    if (names.length === 0) return undefined
+
+    const storages = await this.pve.repository(StorageRepository).list().unwrapOr([])
+    const states = configs.map((config) => ({guest, config}))
+    const [storage] = (await this.servedBy(states, storages, [...names])).get(guest.vmid) ?? []
+    return storage === undefined ? undefined : {storage, server: serverOfStorage(storage, {storages})}
   }
 
   /** Returns the VMIDs of the guests at each server. Guests are asked only if their settings do not tell. */

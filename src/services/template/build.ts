@@ -1,8 +1,9 @@
-import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {ok, okAsync, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import type {CreationDefaults, CreationLayers} from '../../domain/create/defaults.js'
 import type {VmHardware} from '../../domain/create/vm-hardware.js'
 import {defined} from '../../domain/defined.js'
+import {bootDisk, parseStorageId} from '../../domain/device/disks.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import type {Checksum} from '../../domain/file/image.js'
 import {staticAddresses} from '../../domain/guest-config/cloud-init.js'
@@ -14,14 +15,14 @@ import {guestCommand} from '../../domain/guest/native-command.js'
 import {requiredCpuLevel} from '../../domain/placement/cpu-level.js'
 import type {CloudImage} from '../../domain/template/image-catalog.js'
 import {withProvenance} from '../../domain/template/provenance.js'
-import {homelab, prose, type Prose} from '../../domain/text/advice.js'
+import {homelab, prose, type Advice, type Prose} from '../../domain/text/advice.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {GIB} from '../../domain/units.js'
 import {ReleaseGate} from '../access/release.js'
 import {nativeOptions} from '../create/native.js'
 import {previewGuest} from '../create/report.js'
 import {AddressCheck} from '../guest-config/address-check.js'
-import {makePlan, type Plan} from '../operation/plan.js'
+import {makePlan, type ApplyOptions, type Plan} from '../operation/plan.js'
 import {ReachCheck} from '../placement/reach.js'
 import {Service} from '../service.js'
 import {checksumWarnings, PublishedChecksums} from './checksum.js'
@@ -33,7 +34,8 @@ import {
   TemplateMaker,
   type TemplateRequest,
 } from './make.js'
-import {nameTaken, servedBy, buildTargets, type BuildTarget} from './targets.js'
+import {successorOf, TemplateReplacement, type OldTemplate, type PreviousTemplate} from './replace.js'
+import {nameTaken, servedBy, buildTargets, withOldTemplates, type BuildTarget} from './targets.js'
 import {unfinishedBuilds, type UnfinishedBuild} from './unfinished-builds.js'
 
 /** Cloud images have 2 to 3.5 GiB, which the first package upgrade can fill. */
@@ -45,6 +47,10 @@ export interface TemplateBuildRequest extends Pick<
 > {
   /** Skip the nodes that already have a template with this name, and with `vmid` if that is set. */
   readonly keepExisting?: boolean
+  /** Take over the name of an existing template. */
+  readonly replace?: {readonly keepOld: boolean} | undefined
+  /** The same command with `--replace`. */
+  readonly rebuildCommand?: Advice | undefined
   readonly image: CloudImage
   /** Expected checksum, instead of the published one. */
   readonly checksum?: Checksum
@@ -62,6 +68,8 @@ export interface TemplateBuildRequest extends Pick<
 export interface BuiltTemplate extends MadeTemplate {
   /** Nodes that can use the template's disks. */
   readonly serves: readonly string[]
+  /** The template that was replaced. */
+  readonly previous?: PreviousTemplate
 }
 
 /** The JSON output of `--dry-run`. Do not change the meaning of released fields. */
@@ -76,7 +84,12 @@ export interface TemplatePreview extends Pick<BuiltTemplate, 'image' | 'name' | 
 }
 
 /** A planned template, and the nodes that can use its disks. */
-type ServingTemplate = PlacedTemplate & {readonly serves: readonly string[]}
+interface ServingTemplate extends PlacedTemplate {
+  readonly serves: readonly string[]
+  /** The template that it replaces, with the steps and warnings of that. */
+  readonly swap?: {readonly old: OldTemplate; readonly steps: readonly string[]; readonly warnings: readonly string[]}
+}
+
 export type TemplatePlan = Plan<TemplatePreview, BuiltTemplate> & {readonly template: PlacedTemplate}
 
 /**
@@ -96,6 +109,7 @@ export class TemplateBuildService extends Service {
   private readonly releases = this.pve.service(ReleaseGate)
   private readonly checksums = this.pve.service(PublishedChecksums)
   private readonly maker = this.pve.service(TemplateMaker)
+  private readonly replacement = this.pve.service(TemplateReplacement)
 
   /** Returns one plan per template. Fails if any of the templates cannot be built. */
   plan(request: TemplateBuildRequest, signal?: AbortSignal): ResultAsync<TemplatePlan[], Failure> {
@@ -106,7 +120,8 @@ export class TemplateBuildService extends Service {
       yield* checkGuestName(name)
       yield* requireImport(releases)
       const resources = yield* cluster.current({})
-      const requested = nodes === undefined ? undefined : yield* buildTargets({...request, nodes}, resources)
+      const named = nodes === undefined ? undefined : yield* buildTargets({...request, nodes}, resources)
+      const requested = request.replace === undefined ? named : yield* withOldTemplates(name, named, resources.guests)
       if (request.vmid !== undefined && requested !== undefined && requested.length > 1) {
         return fail('usage', `--vmid is for one template, but these nodes need ${requested.length}`, {
           hint: 'Omit --vmid, or name one node',
@@ -119,8 +134,9 @@ export class TemplateBuildService extends Service {
 
       const builds = await unfinishedBuilds(pve, name, builder, resources.guests)
       yield* checkNoActiveBuild(builds, targets)
-      const guests = resources.guests.filter((guest) => !builds.some(({vm}) => vm === guest))
-      yield* nameTaken(name, targets, guests)
+      const leaving = [...builds.map(({vm}) => vm.vmid), ...(targets ?? []).map(({old}) => old?.vmid)]
+      const guests = resources.guests.filter(({vmid}) => !leaving.includes(vmid))
+      yield* nameTaken(name, targets, guests, request.rebuildCommand)
       // Templates for different nodes may share a name.
       const rivals = guests.filter(({node}) => targets?.some(({serves}) => serves.includes(node)) ?? true)
       if (request.keepExisting === true) {
@@ -130,8 +146,10 @@ export class TemplateBuildService extends Service {
       const addresses = staticAddresses(boot?.network.cloudInit ?? {})
       const unchecked = yield* await pve.service(AddressCheck).requireFree(addresses, resources)
       const checksum = request.checksum ?? (yield* await checksums.of(image, signal))
-      const templates = yield* await placeAll(request, checksum, targets, resources)
-      return ok({templates, warnings: [...unchecked, ...namelessWarnings(name, rivals)]})
+      const templates = yield* placeAll(request, checksum, targets, resources)
+      const staying = request.replace === undefined ? [] : guests.filter((guest) => guest.name === name)
+      const unreplaced = staying.map((guest) => `${guestLabel(guest)} on ${guest.node} is not replaced`)
+      return ok({templates, warnings: [...unchecked, ...unreplaced, ...namelessWarnings(name, rivals)]})
     })
     return placed.map(({templates, warnings}) => templates.map((template) => this.planOf(template, request, warnings)))
   }
@@ -150,13 +168,18 @@ export class TemplateBuildService extends Service {
   }
 
   private planOf(
-    {serves, ...template}: ServingTemplate,
-    {checksum, keepImage}: TemplateBuildRequest,
+    {serves, swap, ...template}: ServingTemplate,
+    {checksum, keepImage, name, replace}: TemplateBuildRequest,
     nameWarnings: readonly string[],
   ): TemplatePlan {
     const {order, storage, vm} = template
     const {node, parameters, placement, vmid} = previewGuest(vm)
-    const warnings = [...(checksum === undefined ? checksumWarnings(order.image) : []), ...nameWarnings, ...vm.warnings]
+    const warnings = [
+      ...(checksum === undefined ? checksumWarnings(order.image) : []),
+      ...nameWarnings,
+      ...(swap?.warnings ?? []),
+      ...vm.warnings,
+    ]
     const image = imageOf(order)
     const builtAt = new Date(this.clock.now()).toISOString()
     const description = withProvenance(order.notes, {...image, image: image.name, vmid, builtAt})
@@ -165,7 +188,7 @@ export class TemplateBuildService extends Service {
     const plan = makePlan<TemplatePreview, BuiltTemplate>({
       preview: {
         vmid,
-        name: order.name,
+        name,
         type: 'qemu',
         node,
         storage,
@@ -173,7 +196,7 @@ export class TemplateBuildService extends Service {
         image,
         placement,
         parameters: {...parameters, ...order.login},
-        steps: [...buildSteps(template), ...deleted.map((volume) => `delete ${volume}`)],
+        steps: [...buildSteps(template), ...(swap?.steps ?? []), ...deleted.map((volume) => `delete ${volume}`)],
         ...(warnings.length > 0 && {warnings}),
       },
       warnings,
@@ -187,17 +210,34 @@ export class TemplateBuildService extends Service {
         {node, command: guestCommand('qemu', 'template', [vmid])},
         ...deleted.map((volume) => ({node, command: `pvesm free ${shellWord(volume)}`})),
       ],
-      apply: (options) => this.maker.make(template, options).map((made) => ({...made, serves})),
+      apply: (options) =>
+        this.maker.make(template, options).andThen((made) => {
+          const built = {...made, serves}
+          return swap === undefined
+            ? okAsync(built)
+            : this.takeOver(swap.old, built, replace?.keepOld === true, options)
+        }),
     })
     return {...plan, template}
   }
 
-  private async placeAll(
-    {boot, builder, handover, hardware, image, imageStorage, layers, login, name, node, vmid}: TemplateBuildRequest,
+  private takeOver(old: OldTemplate, built: BuiltTemplate, keepOld: boolean, options: ApplyOptions) {
+    return this.steps<BuiltTemplate>(async function* () {
+      const {warnings, ...previous} = yield* await this.replacement.replace(old, built, keepOld, options)
+      for (const text of warnings) options.onWarning?.(text)
+
+      const all = [...(built.warnings ?? []), ...warnings]
+      return ok({...built, name: old.guest.name, previous, ...(all.length > 0 && {warnings: all})})
+    })
+  }
+
+  private placeAll(
+    request: TemplateBuildRequest,
     checksum: Checksum,
     spots: readonly BuildTarget[] | undefined,
     resources: ClusterResources,
-  ): Promise<Result<ServingTemplate[], Failure>> {
+  ): ResultAsync<ServingTemplate[], Failure> {
+    const {boot, builder, handover, hardware, image, imageStorage, layers, login, name, node, replace, vmid} = request
     const order = {
       name,
       image,
@@ -211,27 +251,39 @@ export class TemplateBuildService extends Service {
       notes: notesOf({...image, ...defined({user: login?.['ciuser']?.toString()})}),
       ...defined({imageStorage, login, node, vmid}),
     }
-    const templates: ServingTemplate[] = []
-    for (const spot of spots ?? [undefined]) {
-      const place = spot && {node: spot.node, conflicts: (other: Guest) => spot.serves.includes(other.node)}
-      const placed = await this.maker.prepare({...order, ...place})
-      if (placed.isErr()) return err(placed.error)
+    return this.steps<ServingTemplate[]>(async function* () {
+      const templates: ServingTemplate[] = []
+      for (const spot of spots ?? [undefined]) {
+        const old = spot?.old && {guest: spot.old, config: yield* this.guests.config(spot.old)}
+        const swap = old && {old, ...(yield* this.replacement.check(old, replace?.keepOld === true))}
+        const place = spot && {node: spot.node, conflicts: (other: Guest) => spot.serves.includes(other.node)}
+        const succession = old && {...successorOf(old.guest), layers: inheriting(old, layers)}
+        const placed = yield* this.maker.prepare({...order, ...place, ...succession})
 
-      const {storage, vm} = placed.value
-      // Placement only warns if the build needs no boot, but the clones could not start either.
-      const lack = await this.pve.service(ReachCheck).lackOfCpuLevel(vm.node, requiredCpuLevel({cpu: image.cpu}))
-      if (lack !== undefined) {
-        return fail('refused', `${image.title} cannot run on ${vm.node}: ${lack}`, {
-          hint: prose`Choose another node with --node, or an older release from: ${homelab`proxmox template catalog`}`,
-          details: {node: vm.node, cpu: image.cpu},
-        })
+        const {storage, vm} = placed
+        // Placement only warns if the build needs no boot, but the clones could not start either.
+        const lack = await this.pve.service(ReachCheck).lackOfCpuLevel(vm.node, requiredCpuLevel({cpu: image.cpu}))
+        if (lack !== undefined) {
+          return fail('refused', `${image.title} cannot run on ${vm.node}: ${lack}`, {
+            hint: prose`Choose another node with --node, or an older release from: ${homelab`proxmox template catalog`}`,
+            details: {node: vm.node, cpu: image.cpu},
+          })
+        }
+
+        templates.push({...placed, ...defined({swap}), serves: servedBy(vm.node, storage, resources)})
       }
 
-      templates.push({...placed.value, serves: spot?.serves ?? servedBy(vm.node, storage, resources)})
-    }
-
-    return ok(templates)
+      return ok(templates)
+    })
   }
+}
+
+/** The tags of an old template go with its name, and so do its pool and storage unless others are requested. */
+function inheriting({config, guest}: OldTemplate, layers: CreationLayers): CreationLayers {
+  const {requested} = layers
+  const storage = parseStorageId(String(config[bootDisk(config) ?? ''] ?? ''))
+  const tags = [...new Set([...guest.tags, ...(requested.tags ?? [])])]
+  return {...layers, requested: {...defined({storage, pool: guest.pool}), ...requested, ...(tags.length > 0 && {tags})}}
 }
 
 /** The settings of a template. The default disk size is for guests, and a template's disk cannot shrink in its clones. */

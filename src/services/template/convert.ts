@@ -51,6 +51,7 @@ export class TemplateService extends Service {
         makePlan({
           preview: {},
           destructive: true,
+          warnings: machineIdWarnings(guest, seen[0]),
           commands: [{node: guest.node, command: guestCommand(guest.type, 'template', [guest.vmid])}],
           apply: (waitOptions) => new ResultAsync(this.convert(guest, waitOptions)),
         }),
@@ -97,6 +98,14 @@ export class TemplateService extends Service {
       pollingOptions(waitOptions, timing, POLL_MS, what),
     )
   }
+}
+
+/** Proxmox VE resets the machine ID in the clone of a container, but cannot look into a VM. Windows has none. */
+function machineIdWarnings(guest: Guest, {ostype}: Readonly<Record<string, unknown>>): string[] {
+  if (guest.type !== 'qemu' || String(ostype).startsWith('w')) return []
+  return [
+    `if ${guestLabel(guest)} has booted, its clones share its machine ID, and can get the same DHCP lease. To reset it, run "cloud-init clean --machine-id" in the VM before its last shutdown, or use "template build --user-data" instead`,
+  ]
 }
 
 function obstacleOf(

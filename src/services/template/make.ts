@@ -8,8 +8,8 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {parseImage, type Checksum} from '../../domain/file/image.js'
 import {cloudInitDrive} from '../../domain/guest-config/cloud-init.js'
 import type {GuestOptions} from '../../domain/guest-config/options.js'
-import {readOrigin, withOrigin} from '../../domain/guest-config/origin.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
+import {readOrigin, withOrigin} from '../../domain/guest/origin.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import {bootNetworkOptions, withNetworkOf} from '../../domain/template/boot-network.js'
 import {carriedOver} from '../../domain/template/carry-over.js'
@@ -58,6 +58,8 @@ export interface TemplateRequest {
   readonly notes: string
   /** Configuration of the template to replace, whose settings are carried over. */
   readonly previous?: Config
+  /** VMID of the template to replace. */
+  readonly replaces?: number
   /** See `VmCreateRequest`. */
   readonly minDiskBytes?: number
   /** Undefined if the image must not be booted. */
@@ -326,7 +328,8 @@ function finalOptions(
 ): GuestOptions {
   const image = imageOf(order)
   const hasUserData = order.boot?.userData && true
-  const notes = withProvenance(order.notes, {...image, image: image.name, vmid, builtAt, hasUserData})
+  const {replaces} = order
+  const notes = withProvenance(order.notes, {...image, image: image.name, vmid, builtAt, hasUserData, replaces})
   // The marker stays until the conversion has succeeded.
   const origin = readOrigin(config['description'], vmid)
   const description = origin === undefined ? notes : withOrigin(notes, vmid, origin)

@@ -16,7 +16,6 @@ import {homelab, prose, type Prose} from '../../domain/text/advice.js'
 import {parsePropertyString} from '../../domain/text/property-string.js'
 import {isInFuture} from '../../domain/time/clock.js'
 import {ReleaseGate} from '../access/release.js'
-import {Visibility} from '../access/visibility.js'
 import type {FinishStep} from '../create/finish.js'
 import {fanOut} from '../operation/fan-out.js'
 import {makePlan, type ApplyOptions, type Plan} from '../operation/plan.js'
@@ -32,7 +31,7 @@ import {
   type PlacedTemplate,
   type MadeTemplate,
 } from './make.js'
-import {TemplateReplacement, type PreviousTemplate} from './replace.js'
+import {successorOf, TemplateReplacement, type PreviousTemplate} from './replace.js'
 
 type Config = Readonly<Record<string, unknown>>
 
@@ -62,7 +61,7 @@ export interface RefreshedTemplate extends TemplateFacts {
   readonly template: true
   readonly changed: boolean
   /** The template that was replaced. */
-  readonly previous?: PreviousTemplate
+  readonly previous?: PreviousTemplate & {readonly builtAt: string}
   readonly task?: TaskReport
   readonly steps?: readonly FinishStep[]
 }
@@ -136,20 +135,16 @@ export class TemplateRefreshService extends Service {
           return okAsync(makePlan({preview: {...facts, steps: []}, changes: false, warnings: endOfLife, apply}))
         }
 
-        return this.maker.prepare(this.orderOf(judged, request)).map(async (placed) => {
-          const pool = await this.pve.service(Visibility).requirePoolsOf([judged.guest])
-          const lostPool = pool.isErr() ? [`the new template will be in no pool: ${pool.error.message}`] : []
-          const old = `VM ${judged.guest.vmid}`
-          const steps = [
-            ...buildSteps(placed),
-            `rename to ${judged.guest.name}`,
-            request.keepOld ? `rename ${old}` : `delete ${old}, or rename it if linked clones need it`,
-          ]
-          return makePlan({
-            preview: {...facts, steps},
-            warnings: [...(facts.warnings ?? []), ...lostPool],
-            apply: (options) => new ResultAsync(this.replace(judged, placed, request, options)),
-          })
+        return this.steps<RefreshPlan>(async function* () {
+          const swap = yield* this.replacement.check(judged, request.keepOld)
+          const placed = yield* this.maker.prepare(this.orderOf(judged, request))
+          return ok(
+            makePlan({
+              preview: {...facts, steps: [...buildSteps(placed), ...swap.steps]},
+              warnings: [...(facts.warnings ?? []), ...swap.warnings],
+              apply: (options) => new ResultAsync(this.replace(judged, placed, request, options)),
+            }),
+          )
         })
       })
   }
@@ -160,12 +155,11 @@ export class TemplateRefreshService extends Service {
     {keepOld}: TemplateRefreshRequest,
     options: ApplyOptions,
   ): Promise<Result<RefreshedTemplate, Failure>> {
-    const {config, guest, provenance} = judged
+    const {guest, provenance} = judged
     const made = await this.maker.make(placed, options)
     if (made.isErr()) return err(made.error)
 
-    const old = {guest, provenance, notes: String(config['description'] ?? '')}
-    const replaced = await this.replacement.replace(old, made.value, keepOld, options)
+    const replaced = await this.replacement.replace(judged, made.value, keepOld, options)
     return replaced.map(({warnings: kept, ...previous}) => {
       for (const text of kept) options.onWarning?.(prose`${guest.name} on ${guest.node}: ${text}`)
 
@@ -183,7 +177,7 @@ export class TemplateRefreshService extends Service {
         task,
         steps,
         ...defined({reason: judged.reason, warnings: all.length > 0 ? all : undefined}),
-        previous,
+        previous: {...previous, builtAt: provenance.builtAt},
       }
     })
   }
@@ -195,15 +189,13 @@ export class TemplateRefreshService extends Service {
     return {
       image,
       checksum,
-      node: guest.node,
-      name: temporaryName(guest.name),
+      ...successorOf(guest),
       layers: {requested: creationLike(guest, config), nodeDefaults: {}, defaults: {}},
       hardware: hardwareLike(config),
       notes: String(config['description'] ?? ''),
       previous: config,
       boot: hasAgent(config) ? boot : undefined,
       builder,
-      conflicts: (other) => other.node === guest.node && !other.template,
       ...defined({imageStorage}),
     }
   }
@@ -240,7 +232,7 @@ export class TemplateRefreshService extends Service {
         'refused',
         `${guestLabel(guest)} cannot be rebuilt: it was built with --user-data, which is not stored`,
         {
-          hint: prose`Build a new template: ${homelab`proxmox template build ${provenance.image} --name NAME --user-data FILE`}`,
+          hint: prose`To rebuild it, pass its file again: ${homelab`proxmox template build ${provenance.image} --name ${guest.name} --user-data FILE --replace`}`,
           details: {reason: 'has-user-data', vmid: guest.vmid, node: guest.node},
         },
       )
@@ -287,7 +279,7 @@ function builtHere(guest: Guest, config: Config): Result<BuiltHere, Failure> {
 
   const why = whyNotRebuildable(provenance)
   return fail('refused', `cannot rebuild ${guestLabel(guest)}: ${why}`, {
-    hint: prose`Build a new template: ${homelab`proxmox template build IMAGE --name NAME`}`,
+    hint: prose`To give its name to a new template: ${homelab`proxmox template build IMAGE --name ${name ?? 'NAME'} --replace`}`,
     details: {reason: NOT_OURS, vmid, node: guest.node},
   })
 }
@@ -296,13 +288,6 @@ function whyNotRebuildable(provenance: Provenance | undefined): string {
   if (provenance === undefined) return 'it was not built by "template build"'
   if (provenance.replacedAt !== undefined) return 'a newer template has replaced it'
   return `it is a copy of VM ${provenance.vmid}, and may contain more than the image`
-}
-
-/** The name of the new template until it replaces the old one. */
-function temporaryName(name: string): string {
-  const last = name.slice(name.lastIndexOf('.') + 1)
-  const stem = last.length > 59 ? name.slice(0, 59 - last.length) : name
-  return `${stem.replace(/(?<!-)-+$/, '')}-new`
 }
 
 /** Copies storage and size of the disk, pool and bridge from an existing template. */

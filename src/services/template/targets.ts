@@ -5,7 +5,7 @@ import {checkNewNames} from '../../domain/create/names.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {storageOrDefault} from '../../domain/storage/choose.js'
-import {homelab, joinProse, prose} from '../../domain/text/advice.js'
+import {homelab, joinProse, prose, type Advice} from '../../domain/text/advice.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
 import {importStorage} from '../create/image.js'
 import {checkNode} from '../lookup/node.js'
@@ -14,6 +14,8 @@ import {checkNode} from '../lookup/node.js'
 export interface BuildTarget {
   readonly node: string
   readonly serves: readonly string[]
+  /** The template whose name the new one takes over. */
+  readonly old?: Guest & {readonly name: string}
 }
 
 interface Wish {
@@ -63,6 +65,34 @@ export function buildTargets(request: Wish, resources: ClusterResources): Result
   })
 }
 
+/**
+ * Adds to each target the template that it replaces. Without targets, each template with the name is one. Fails with
+ * `ambiguous-name` if one target would replace several.
+ */
+export function withOldTemplates(
+  name: string,
+  requested: readonly BuildTarget[] | undefined,
+  guests: readonly Guest[],
+): Result<BuildTarget[] | undefined, Failure> {
+  const templates = guests.filter((guest) => guest.name === name && guest.template && guest.type === 'qemu')
+  if (requested === undefined && templates.length === 0) return ok(undefined)
+
+  const targets = requested ?? templates.map(({node}) => ({node, serves: [node]}))
+  return Result.combine(
+    targets.map((target): Result<BuildTarget, Failure> => {
+      const served = templates.filter(({node}) => target.serves.includes(node))
+      const [old, another] = served
+      if (another === undefined) return ok(old === undefined ? target : {...target, old: {...old, name}})
+
+      const places = served.map(({node, vmid}) => `VM ${vmid} on ${node}`).join(', ')
+      return fail('ambiguous-name', `one new template cannot replace several that are named "${name}": ${places}`, {
+        hint: prose`Rename or delete all but one. See: ${homelab`proxmox template list`}`,
+        details: {name, candidates: served.map(({node, vmid}) => ({vmid, node}))},
+      })
+    }),
+  )
+}
+
 /** The nodes that can use the disks of a template. */
 export function servedBy(node: string, storage: string, resources: ClusterResources): string[] {
   if (!isShared(node, storage, resources)) return [node]
@@ -73,11 +103,15 @@ export function servedBy(node: string, storage: string, resources: ClusterResour
   return [...new Set([node, ...same])].sort(naturalOrder)
 }
 
-/** The failure if a template cannot have this name on the node. */
+/**
+ * The failure if a template cannot have this name on the node.
+ * @param rebuild the command that replaces an existing template
+ */
 export function nameTaken(
   name: string,
   spots: readonly BuildTarget[] | undefined,
   guests: readonly Guest[],
+  rebuild: Advice = homelab`proxmox template build IMAGE --name ${name} --replace`,
 ): Result<void, Failure> {
   const usable = checkNewNames([name], [])
   if (usable.isErr()) return err({...usable.error, hint: 'Choose a name with a letter in it: --name NAME'})
@@ -102,7 +136,7 @@ export function nameTaken(
     {
       hint: joinProse(
         [
-          prose`To rebuild it: ${homelab`proxmox template refresh ${name}`}`,
+          prose`To rebuild it: ${rebuild}`,
           ...(free.length > 0
             ? [`to build it only on the other nodes: --nodes ${free.map(({node}) => node).join(',')}`]
             : []),

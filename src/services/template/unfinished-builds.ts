@@ -1,7 +1,7 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
-import {readOrigin, type BuildLease} from '../../domain/guest-config/origin.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
+import {readOrigin, type BuildLease} from '../../domain/guest/origin.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
 import type {Pve} from '../../repositories/pve.js'
 import {DeleteService} from '../guest/delete.js'

@@ -347,6 +347,7 @@ export function steady(text: string): string {
     .replaceAll(/(?<=# homelab: cloud-init-result)\\n.*(?="\]\})/g, ' …')
     .replaceAll(/ctime=\d+/g, 'ctime=TIME')
     .replaceAll(/(?<=<!-- homelab: \d+ created TIME) from=\S+/g, '')
+    .replaceAll(/(?<=<!-- homelab: \d+ created TIME) made=\S+/g, '')
     .replaceAll(/(?<=<!-- homelab: \d+ created TIME) unfinished[^>]*(?= -->)/g, '')
     .replaceAll(/,"description":"<!-- homelab: \d+ created TIME -->"|(?:\\n)*<!-- homelab: \d+ created TIME -->/g, '')
     .replaceAll(/-url-[\da-f]{16}/g, '-url-…')

@@ -10,6 +10,7 @@ export class ImageServer {
   /** Overrides the published checksum. Undefined publishes the correct one. */
   published: string | undefined
   image = Buffer.alloc(5000, 7)
+  etag: string | undefined
   private silent = false
 
   private constructor(
@@ -74,7 +75,9 @@ export class ImageServer {
       response.end(`${'0'.repeat(64)} *other.vmdk\n${sum} *lab-cloudimg-amd64.img\n`)
     } else if (url === '/other.img.sha256') {
       response.end(`${sum}  other-build-7.img\n`)
-    } else if (url.endsWith('.img')) {
+    } else if (/\.(?:img|raw)$/.test(url)) {
+      if (this.etag !== undefined) response.setHeader('etag', this.etag)
+
       response.setHeader('content-length', this.image.length)
       response.end(method === 'GET' ? this.image : undefined)
     } else {

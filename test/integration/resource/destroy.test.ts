@@ -17,16 +17,19 @@ describe('proxmox destroy', () => {
       {...WEB, name: 'theirs'},
     ]
     describeAs({...WEB, count: 2}, ...others)
-    await apply()
+    await apply('--set lab')
 
     describeAs({...WEB, count: 1}, ...others, {kind: 'vm', name: 'git', absent: true}, {kind: 'pool', name: 'new'})
     let stdout = ''
-    const writes = await writesDuring(homelab.cluster, async () => ({stdout} = await homelab.run(DESTROY)))
+    const writes = await writesDuring(
+      homelab.cluster,
+      async () => ({stdout} = await homelab.run(`${DESTROY} --set lab`)),
+    )
     expect(writes.filter((write) => !/\/qemu\/10[56]\b/.test(write))).to.deep.equal([])
     expect([guest('web-1'), guest('web-2')]).to.deep.equal([undefined, undefined])
     expect(stdout).to.match(/scratch.*\n.*no set of files[^]*theirs.*\n.*the set other[^]*ok: 2 deleted/)
 
-    const again = await homelab.json(DESTROY)
+    const again = await homelab.json(`${DESTROY} --set lab`)
     expect(again).to.include({ok: true, changed: false})
     expect(again.kept.map(({id}: {id: string}) => id)).to.deep.equal(['103', '104'])
   })

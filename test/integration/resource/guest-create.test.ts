@@ -90,7 +90,9 @@ describe('the lifecycle of guests in resource files', () => {
       expect(web).to.include({cores: 3, status: 'running', net1: 'virtio=BC:24:11:00:77:01,bridge=vmbr0'})
       expect(web).to.include.keys('ide2', 'net0', 'scsi3').and.not.to.have.property('unused0')
       expect(web?.['scsi0']).to.match(/^local-lvm:.*size=10G/)
-      expect(web?.['description']).to.match(/^<!-- homelab: 104 created \S+ from=ubuntu-22.04 set=cluster-\w+ -->$/)
+      expect(web?.['description']).to.match(
+        /^<!-- homelab: 104 created \S+ from=ubuntu-22.04 made=\S+ set=cluster-\w+ -->$/,
+      )
       expect(await writesDuring(homelab.cluster, apply)).to.deep.equal([])
     })
 
@@ -472,7 +474,7 @@ function comparable(all: Record<string, Config>, generated: readonly string[]): 
   const clean = (value: unknown) =>
     String(value)
       .replace(/-disk-\d+/, '-disk')
-      .replace(/\s*<!-- homelab: \d+ created \S+(?: from=\S+)? set=\S+ -->/, '')
+      .replace(/\s*<!-- homelab: \d+ created \S+(?: from=\S+)?(?: made=\S+)? set=\S+ -->/, '')
       .replace(/(?<=media=cdrom|^\/dev\/.*),size=\w+/, '')
       .trim()
       .split(',')

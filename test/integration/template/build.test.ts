@@ -91,7 +91,7 @@ for (const pveVersion of RELEASES) {
       const requested = web.requested.length
       const again = await build('--nodes pve3', {exitCode: 6})
       expect(again.json().error.code).to.equal('already-exists')
-      expect(again.json().error.hint).to.contain('homelab proxmox template refresh lab-1')
+      expect(again.json().error.hint).to.match(/template build lab-1 .*--replace/)
       const anywhere = await build('--storage local-lvm', {exitCode: 6})
       expect(anywhere.json().error.hint).to.contain('for another node: --nodes NODE')
       const some = await build('--nodes pve2,pve3 --storage local-lvm', {exitCode: 6})

@@ -10,6 +10,7 @@ import {knownImages} from '../../../cli/template/known-images.js'
 import {TemplateMakingCommand} from '../../../cli/template/making-command.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
 import {imageNamed} from '../../../domain/template/image-catalog.js'
+import {homelab} from '../../../domain/text/advice.js'
 import {guestChange, type GuestChange} from '../../../services/lookup/guests.js'
 import {makePlan, type Plan} from '../../../services/operation/plan.js'
 import {TemplateBuildService, type BuiltTemplate, type TemplatePreview} from '../../../services/template/build.js'
@@ -22,7 +23,9 @@ That boot needs a network with access to the package mirror. The template keeps 
 
 Use "template catalog" to list the available images. Use "template refresh" to rebuild the template when a new image is released.
 
-Building a template requires Proxmox VE 8.4 or later, but no SSH access. With --nodes, the JSON output has a "results" list and a "summary".`
+With --replace, the new template is built from these flags, on the node and storage of the old one, and then takes over its name. The old one is deleted. It is renamed instead if linked clones need it, or if this command did not build it.
+
+Building a template requires Proxmox VE 8.4 or later, but no SSH access. With --nodes, or if several templates are replaced, the JSON output has a "results" list and a "summary".`
 
   static override args = {
     image: Args.string({
@@ -34,6 +37,10 @@ Building a template requires Proxmox VE 8.4 or later, but no SSH access. With --
   static override examples = [
     '<%= config.bin %> <%= command.id %> ubuntu-24.04',
     '<%= config.bin %> <%= command.id %> debian-13 --name debian --storage local-lvm --disk-size 20GiB',
+    {
+      description: 'Build a customized template, or build it again',
+      command: '<%= config.bin %> <%= command.id %> debian-13 --name golden --user-data base.yaml --replace',
+    },
     {
       description: 'Build in a VLAN without DHCP',
       command: '<%= config.bin %> <%= command.id %> debian-13 --vlan 20 --ip 192.0.2.99/24 --gateway 192.0.2.1',
@@ -68,7 +75,9 @@ Building a template requires Proxmox VE 8.4 or later, but no SSH access. With --
     const request = await this.unwrap(readTemplateBuild(image, flags, await this.settings(), this.runtime, this.signal))
     await offerContent(this, 'import', flags, request.imageStorage)
     const builds = await this.use(TemplateBuildService)
-    const plans = await this.unwrap(builds.plan(request, this.signal))
+    const typed = this.argv.filter((word) => !['--if-not-exists', '--print-native'].includes(word))
+    const rebuildCommand = homelab`proxmox template build ${typed} --replace`
+    const plans = await this.unwrap(builds.plan({...request, rebuildCommand}, this.signal))
     const existing = await this.unwrap(builds.existing(request))
     if (!flags['dry-run'] && !flags['print-native']) {
       for (const {preview} of plans) for (const line of targetLines(preview)) this.note(line)
@@ -79,7 +88,7 @@ Building a template requires Proxmox VE 8.4 or later, but no SSH access. With --
     this.progress.showElapsed()
     return runChanges(
       this,
-      plannedTogether(all, ({node}) => node, flags.nodes !== undefined),
+      plannedTogether(all, ({node}) => node, flags.nodes !== undefined || all.length > 1),
       flags,
       {
         progress: `build ${request.name}`,

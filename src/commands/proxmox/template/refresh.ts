@@ -1,7 +1,7 @@
-import {Args, Flags} from '@oclif/core'
+import {Args} from '@oclif/core'
 import {runChanges} from '../../../cli/change.js'
 import {alwaysWaitFlags, dryRunFlag, ageFlag, parallelFlags, warningsFlag} from '../../../cli/flags.js'
-import {imageFileFlags, readTemplateBoot, templateBootFlags} from '../../../cli/template/build-flags.js'
+import {imageFileFlags, keepOldFlag, readTemplateBoot, templateBootFlags} from '../../../cli/template/build-flags.js'
 import {localBuilder} from '../../../cli/template/builder.js'
 import {knownImages} from '../../../cli/template/known-images.js'
 import {TemplateMakingCommand} from '../../../cli/template/making-command.js'
@@ -13,11 +13,11 @@ export default class TemplateRefresh extends TemplateMakingCommand {
   static override summary = 'Rebuild VM templates from the latest cloud images.'
   static override description = `By default, the command checks every template created by "template build", and rebuilds it if a newer cloud image is available. Use --older-than to also rebuild those past a certain age.
 
-A rebuilt template gets a new VMID. The name, node, storage, hardware, network, cloud-init settings, tags and notes are carried over from the old one, which is then deleted, or renamed if linked clones still depend on it. If the rebuild fails, the old template stays unchanged.
+A rebuilt template gets a new VMID. The name, node, storage, hardware, network, cloud-init settings, grants, pool, tags and notes are carried over from the old one, which is then deleted, or renamed if linked clones still depend on it. If the rebuild fails, the old template stays unchanged.
 
 To install the guest agent, the new image is booted once in the template's network, with DHCP. The network flags apply only to that boot.
 
-A template cannot be rebuilt if it has extra disks or a cloud-init password, or if it was built with --user-data or cloned from another template.`
+A template cannot be rebuilt if it has extra disks or a cloud-init password, or if it was built with --user-data or cloned from another template. Use "template build --replace" then.`
 
   static override strict = false
 
@@ -44,9 +44,7 @@ A template cannot be rebuilt if it has extra disks or a cloud-init password, or 
 
   static override flags = {
     'older-than': ageFlag({description: 'Also rebuild templates older than this duration, e.g. 30d.'}),
-    'keep-old': Flags.boolean({
-      description: 'After a rebuild, keep the old template and add its build date to its name.',
-    }),
+    'keep-old': keepOldFlag(),
     ...imageFileFlags,
     ...templateBootFlags,
     ...alwaysWaitFlags,

@@ -1,5 +1,5 @@
-import {withoutOrigin} from '../../guest-config/origin.js'
 import type {GuestType} from '../../guest.js'
+import {withoutOrigin} from '../../guest/origin.js'
 import {maskVariableLines} from '../../text/mask.js'
 import {formatPropertyString, parsePropertyString} from '../../text/property-string.js'
 import {isOn} from '../fields.js'

@@ -1,10 +1,11 @@
+import * as z from 'zod/mini'
 import {numberedNames} from '../../create/names.js'
 import type {Dictionary} from '../../dictionary.js'
 import type {GuestType} from '../../guest.js'
 import {withoutLabel} from '../../text/lines.js'
 import {FLAG, isOn, TEXT, TEXTS, textWhere, type Field} from '../fields.js'
 import type {Mistake} from '../format.js'
-import type {Document} from '../resource.js'
+import {isDocument, type Document} from '../resource.js'
 import {countUpAddresses} from './counted.js'
 
 const atCreation = (description: string, {schema} = TEXT): Field => ({
@@ -46,6 +47,10 @@ export function creationFields(type: GuestType): Dictionary<Field> {
     class: atCreation('Machine class, a named set of guest settings in your config file.'),
     storage: atCreation('Storage for the disks that name none.'),
     ...(type === 'qemu' ? forVms : forContainers),
+    userDataCommand: {
+      schema: z.union([z.string(), z.array(z.string())]),
+      description: 'Command that prints user data with secrets, instead of userData. It runs only to create the guest.',
+    },
     count: {
       schema: textWhere((text) => /^(?:[1-9]\d?|100)$/.test(text), 'write a number from 1 to 100'),
       description:
@@ -60,6 +65,11 @@ export function creationFields(type: GuestType): Dictionary<Field> {
 /** True if a document says what to create its guest from. A machine class must then contain a source. */
 export function hasSource(document: Document): boolean {
   return isOn(document['empty']) || ['class', 'image', 'iso', 'oci', 'template'].some((key) => key in document)
+}
+
+/** True for a guest as `export` prints it, which has no header then. Nobody writes these options by hand. */
+export function isExportedGuest({options, vmid}: Document): boolean {
+  return vmid !== undefined && isDocument(options) && (options['smbios1'] ?? options['arch']) !== undefined
 }
 
 /** The documents of the single guests that a document with `count` describes. */
@@ -78,7 +88,7 @@ export function expandCount(document: Document): Document[] {
 
 /** Finds the contradictions among the keys of `creationFields`. */
 export function creationMistakes(document: Document): Mistake[] {
-  const {count, isTemplate, mac, name, nets, start, state, userData} = document
+  const {count, isTemplate, mac, name, nets, start, state, userData, userDataCommand} = document
   const mistakes: Mistake[] = []
   const add = (key: string, message: string, remedy: string) => mistakes.push({path: [key], message, remedy})
   if (count !== undefined && (typeof name !== 'string' || expandCount(document).length === 0)) {
@@ -103,12 +113,21 @@ export function creationMistakes(document: Document): Mistake[] {
     add('userData', 'takes a file, not its content', 'save it next to this file, and write its name')
   }
 
-  if (userData !== undefined && isOn(isTemplate)) {
-    add('userData', 'conflicts with isTemplate', 'use "template build --user-data", which also resets the machine ID')
+  if (userData !== undefined && userDataCommand !== undefined) {
+    add('userDataCommand', 'conflicts with userData', 'remove one of them')
   }
 
-  if (userData !== undefined && start !== undefined && !isOn(start)) {
-    add('start', 'conflicts with userData, which starts the guest', 'use "state: stopped" to shut it down afterwards')
+  const userDataKey = ['userData', 'userDataCommand'].find((key) => document[key] !== undefined)
+  if (userDataKey !== undefined && isOn(isTemplate)) {
+    add(userDataKey, 'conflicts with isTemplate', 'use "template build --user-data", which also resets the machine ID')
+  }
+
+  if (userDataKey !== undefined && start !== undefined && !isOn(start)) {
+    add(
+      'start',
+      `conflicts with ${userDataKey}, which starts the guest`,
+      'use "state: stopped" to shut it down afterwards',
+    )
   }
 
   if (isOn(start) && state === 'stopped') add('start', 'conflicts with state: stopped', 'remove one of them')

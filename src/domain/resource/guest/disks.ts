@@ -157,6 +157,17 @@ export function slotPatch(slots: FileValue, convert: (key: string, named: Docume
   return Object.fromEntries(entries.map(([key, named]) => [key, isDocument(named) ? convert(key, named) : null]))
 }
 
+/** Includes the new mount points of a container in backups, as `lxc create` does. Proxmox VE leaves them out. */
+export function withMountDefaults(patch: Patch, present: Settings): Patch {
+  const withBackup = ([key, value]: [string, Value | null | undefined]) => {
+    const disk = /^mp\d+$/.test(key) && value && present[key] === undefined ? parseDisk(value) : undefined
+    if (disk?.source !== 'request' || disk.parts.has('backup')) return [key, value]
+    return [key, formatDiskValue(disk.volume, new Map(disk.parts).set('backup', '1'))]
+  }
+
+  return Object.fromEntries(Object.entries(patch).map(withBackup)) as Patch
+}
+
 /** The slot that `diskSize` refers to; undefined if the guest has no such disk, or if it is unclear. */
 export function mainDisk(type: GuestType, settings: Settings): string | undefined {
   const key = type === 'qemu' ? bootDisk(settings) : 'rootfs'

@@ -192,7 +192,7 @@ function containerFields(): Dictionary<Field> {
     mounts: disksField(
       'lxc',
       SLOTS,
-      'Mount points by slot, e.g. mp0: {storage: local-lvm, size: 32GiB, mp: /data, backup: true}. A bind mount has its path as "volume". null detaches a mount point. A text or list only applies at creation.',
+      'Mount points by slot, e.g. mp0: {storage: local-lvm, size: 32GiB, mp: /data}. A new one is in backups, unless it has "backup: false" or the file is an export. A bind mount has its path as "volume". null detaches a mount point. A text or list only applies at creation.',
     ),
     bridge: net('bridge', 'Bridge of net0. With nets, the default for new interfaces.'),
     vlan: net('vlan', 'VLAN tag of net0.'),

@@ -60,7 +60,7 @@ export function assessCreation(change: Change, context: PlanContext): ResultAsyn
     }
 
     const preview = yield* previewFromSource(change, context)
-    warnings.push(...compact([await backupWarning(change, context)]))
+    if (change.desired.replaces === undefined) warnings.push(...compact([await backupWarning(change, context)]))
     if (!('source' in preview)) {
       const inherited = typeOf(change) === 'lxc' ? {unprivileged: change.settings['unprivileged'] ?? '1'} : {}
       const {objections, refusals} = yield* checkSettings(change, undefined, inherited, context)
@@ -119,7 +119,7 @@ function assessRebuild(change: Change, context: PlanContext): ResultAsync<Assess
   })
 }
 
-/** `lxc create` includes a new volume in backups. A map of mounts is exact, because an export omits the default. */
+/** An exported file is exact, and omits the default of Proxmox VE, which leaves a mount point out of backups. */
 function mountWarnings({kind, settings}: Change): string[] {
   const mounts = kind === 'lxc' ? Object.keys(settings).filter((key) => /^mp\d+$/.test(key)) : []
   return mounts

@@ -1,7 +1,7 @@
 import {ok, type Result} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
-import {readOrigin} from '../../../domain/guest-config/origin.js'
 import {isBeingCreated} from '../../../domain/guest/nameless.js'
+import {readOrigin} from '../../../domain/guest/origin.js'
 import type {Change} from '../../../domain/resource/resource.js'
 import {pollDelay} from '../../../domain/task/task.js'
 import {awakeTime} from '../../../domain/time/clock.js'

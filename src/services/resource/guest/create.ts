@@ -3,12 +3,14 @@ import pLimit from 'p-limit'
 import {compact} from '../../../domain/compact.js'
 import {defined} from '../../../domain/defined.js'
 import {failAsync, type Failure} from '../../../domain/failure.js'
-import type {Unfinished} from '../../../domain/guest-config/origin.js'
+import {comparableAddress, configuredAddresses} from '../../../domain/guest-config/static-addresses.js'
 import {vmidIn, type Guest, type GuestType} from '../../../domain/guest.js'
+import type {Unfinished} from '../../../domain/guest/origin.js'
+import type {LeavingGuest} from '../../../domain/placement/planned-guest.js'
 import {isOn} from '../../../domain/resource/fields.js'
 import {byName} from '../../../domain/resource/format.js'
 import {hasSource} from '../../../domain/resource/guest/creation-fields.js'
-import {keyOf, type Change} from '../../../domain/resource/resource.js'
+import {keyOf, resourceTitle, type Change} from '../../../domain/resource/resource.js'
 import type {Prose} from '../../../domain/text/advice.js'
 import {Secret} from '../../../domain/text/secret.js'
 import type {Pve} from '../../../repositories/pve.js'
@@ -26,6 +28,7 @@ import {Inventory} from '../../lookup/inventory.js'
 import type {MissingSource, PlanContext, WriteContext} from '../kind.js'
 import {isGuest} from '../kinds/checks.js'
 import {loginWarnings} from './login.js'
+import {madeFrom} from './made-from.js'
 import {readState} from './read.js'
 import {withContainerDevices, withVmDevices} from './request.js'
 
@@ -87,7 +90,12 @@ function previewAfter(earlier: NumberedGuest[], change: Change, context: PlanCon
     const planned = await prepared.plan(earlier)
     if (planned.isOk()) {
       earlier.push(planned.value.guest)
-      return ok(planned.value.preview)
+      const {notes = [], ...preview} = planned.value.preview
+      const holders = holdersOf(planned.value, context).map(({present}) => resourceTitle(present!))
+      return ok({
+        ...preview,
+        notes: [...holders.map((title) => `${title} is deleted first, because it has the address`), ...notes],
+      })
     }
 
     const deferred = {warnings: await loginWarnings(prepared.request, change, context)}
@@ -202,11 +210,12 @@ export function resumeFromSource(
 }
 
 /** Returns fresh services, because those of the plan have cached the bridges and the VMIDs that they suggested. */
-export function creationServices({described = [], reader}: PlanContext): Pve {
+export function creationServices({changes, described = [], reader}: PlanContext): Pve {
   const pve = reader.pve.fresh()
   // Reserve the VMIDs of guests with `absent: true` too. Otherwise their files would refer to the new guest.
   const guests = described.filter(({kind}) => kind === 'vm' || kind === 'lxc')
-  const vmids = compact(guests.map(({id}) => vmidIn(id)))
+  const changed = changes.filter(isGuest).map(({desired}) => String(desired.document['vmid']))
+  const vmids = compact([...guests.map(({id}) => id), ...changed].map((id) => vmidIn(id)))
   const picker = pve.service(VmidPicker)
   picker.reserve(vmids)
   picker.shareHistoryWith(reader.pve)
@@ -240,20 +249,48 @@ export function passwordOf(change: Change, {secretsOf}: WriteContext): Secret | 
   return password === undefined ? undefined : new Secret(password)
 }
 
+/** The guest that a new one replaces, and those that have its addresses and are deleted by the same plan. */
+function leavingFor({id}: Change, addresses: readonly string[], {changes}: PlanContext): LeavingGuest[] {
+  const wanted = new Set(addresses.map(comparableAddress))
+  const isHolder = (other: Change) =>
+    configuredAddresses(typeOf(other), other.settings).some((address) => wanted.has(comparableAddress(address)))
+  return changes
+    .filter(
+      (other) =>
+        isGuest(other) && (other.action === 'replace' ? other.id === id : other.action === 'delete' && isHolder(other)),
+    )
+    .map((other) => ({vmid: Number(other.id), config: other.present?.settings ?? {}}))
+}
+
+function holdersOf({guest}: GuestCreatePlan, {changes}: PlanContext): Change[] {
+  const vmids = guest.request.leaving?.map(({vmid}) => String(vmid)) ?? []
+  return changes.filter((change) => isGuest(change) && change.action === 'delete' && vmids.includes(change.id))
+}
+
+/** Deletes the guests that have the addresses of a new one. All other deletions follow the creations. */
+export function deleteHolders(plan: GuestCreatePlan, context: WriteContext): ResultAsync<void, Failure> {
+  return safeTry(async function* () {
+    for (const holder of holdersOf(plan, context)) yield* context.writeEarly(holder)
+    return ok()
+  })
+}
+
 /** Builds the request of the create command for a file. Fails with `usage` or `not-found` for its values. */
 export function prepareRequest(
-  {desired}: Change,
+  change: Change,
   password: Secret | undefined,
   context: PlanContext,
   pve = creationServices(context),
 ): ResultAsync<PreparedRequest, Failure> {
+  const desired = {...change.desired, ...defined({userData: context.userDataOf?.(change.desired)})}
   const node = context.plannedNodes?.get(keyOf(desired))
   const bind = <R extends PreparedRequest['request']>(kind: GuestKind<R>, built: R): PreparedRequest => {
     const request = {
       ...built,
       ...defined({node}),
       refuseRootOptions: context.refuseRootOptions,
-      handover: {set: context.set},
+      handover: {set: context.set, made: madeFrom(built.source, desired), replaces: desired.replaces},
+      leaving: leavingFor(change, kind.addresses(built), context),
       becomesTemplate: isOn(desired.document['isTemplate']),
     }
     return {

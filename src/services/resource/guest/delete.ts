@@ -17,6 +17,7 @@ import {BackupRepository} from '../../../repositories/storage/backups.js'
 import {BackupInventoryService} from '../../backup/find.js'
 import {firstOwnBackup, type OwnBackup} from '../../backup/owners.js'
 import {DeleteService, type GuestJobs} from '../../guest/delete.js'
+import {StorageServers} from '../../storage/servers.js'
 import type {Assessment, PlanContext, WriteContext} from '../kind.js'
 import {readState} from './read.js'
 import {isUntouched} from './untouched.js'
@@ -52,12 +53,18 @@ export function assessDeletion(guest: Guest, change: Change, context: PlanContex
     const planWarnings = planned.isOk()
       ? planned.value.warnings.filter((text) => !String(text).includes('--purge'))
       : []
+    const leftJobs =
+      references.length > 0
+        ? [`it will be removed from ${[...references, ...jobNames].join(', ')}`]
+        : jobNames.map((job) => `its VMID stays in ${job}`)
+    const pruning =
+      backup === undefined && jobNames.length === 0
+        ? []
+        : ['backup jobs will prune the backups of the old guest in time']
     const warnings = [
       ...planWarnings,
       ...(guest.status === 'stopped' ? [] : [`it is ${guest.status}, and will be stopped`]),
-      ...(references.length > 0
-        ? [`it will be removed from ${[...references, ...jobNames].join(', ')}`]
-        : jobNames.map((job) => `its VMID stays in ${job}`)),
+      ...(change.action === 'replace' ? pruning : leftJobs),
     ]
     const disks = volumes.length === 0 ? '' : ` with ${volumes.join(', ')}`
     const backupNote = backup === undefined ? 'no backup was found' : `its newest backup is ${backup.volume}`
@@ -167,10 +174,14 @@ function backupGap(
       return ok(`its newest backup is older than 24 hours (${formatTimeWithZone(backup.time)})`)
     }
 
+    const {config, running} = yield* readState(reader, guest)
+    if ((await reader.pve.service(StorageServers).firstServed(guest, [config], [backup.storage])) !== undefined) {
+      return ok(`its newest backup is on storage "${backup.storage}", which it serves itself`)
+    }
+
     // Read the disks from the backup itself, because a disk may have been added or included since it was made.
     const {values} = parseSavedConfig(yield* reader.pve.repository(BackupRepository).config(backup.node, backup.volume))
     // A disk whose removal is pending is missing from the configuration.
-    const {config, running} = yield* readState(reader, guest)
     const current = {now: asSavedValues(running), next: asSavedValues(config)}
     const fates = volumeFates({operation: 'delete', type: guest.type, vmid: guest.vmid, current, target: values})
     const lost = fates.filter(({unsaved}) => unsaved).map(({key}) => key)

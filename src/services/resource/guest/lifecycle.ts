@@ -2,8 +2,8 @@ import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {adoptsVolume} from '../../../domain/create/unfinished.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, prefixed, type Failure} from '../../../domain/failure.js'
-import {readOrigin, type Unfinished} from '../../../domain/guest-config/origin.js'
 import type {GuestType} from '../../../domain/guest.js'
+import {readOrigin, type Unfinished} from '../../../domain/guest/origin.js'
 import {isOn} from '../../../domain/resource/fields.js'
 import {
   creationFields,
@@ -17,12 +17,14 @@ import type {Settings} from '../../../domain/resource/settings.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
 import {isGuestNotOnNode} from '../../../repositories/failure.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
+import type {GuestCreatePlan} from '../../create/create.js'
 import {GuestFinishService} from '../../create/finish.js'
 import type {Assessment, PlanContext, PlannedWrite, ResourceKind, ResourceStage, WriteContext} from '../kind.js'
 import {assessCreation, rawLinesWarning, variableWarnings} from './assess-creation.js'
+import {assessReplacement} from './assess-replacement.js'
 import {awaitCreation} from './await-creation.js'
 import {createBlank, withoutAdditions} from './blank.js'
-import {CreationPlanner, resumeFromSource, typeOf} from './create.js'
+import {CreationPlanner, deleteHolders, resumeFromSource, typeOf} from './create.js'
 import {assessDeletion, deleteGuest} from './delete.js'
 import {removeEmptyArchive} from './empty-archive.js'
 import {FileWording} from './file-wording.js'
@@ -31,6 +33,9 @@ import {CreatedGuests, requireGuest} from './lookup.js'
 import {assessPower, restartGuest, setPower} from './power.js'
 import {readState} from './read.js'
 import {isTemplateWithoutSource, rebuildTemplate} from './rebuild-template.js'
+import {forgetReplacements} from './records.js'
+import {completeSuccessor, prepareSuccessor, replaceGuest} from './replace.js'
+import {reviewGuest} from './review.js'
 import {configureGuest, writable} from './update.js'
 import {checkUserDataResume, runUserData} from './user-data.js'
 
@@ -51,6 +56,7 @@ export function withLifecycle(type: GuestType, kind: ResourceKind): ResourceKind
         isGuestNotOnNode(cause) ? read(reader.fresh(), id, desired) : err(cause),
       ),
     awaitCreation,
+    review: reviewGuest,
     unfinished: (desired, present, context) =>
       present === undefined
         ? okAsync(undefined)
@@ -60,8 +66,9 @@ export function withLifecycle(type: GuestType, kind: ResourceKind): ResourceKind
         .map((assessment) => wording.assessment(assessment))
         .mapErr((cause) => wording.failure(cause)),
     write: (change, context) => write(kind, change, context).mapErr((cause) => wording.failure(cause)),
-    // A template must exist before its clones, and outlive its linked clones.
-    rank: ({settings}) => (settings['template'] === '1' ? -1 : 0),
+    // A template must exist before its clones, and outlive its linked clones. An interrupted replacement is completed
+    // before the next guest is deleted.
+    rank: ({action, settings}) => (settings['template'] === '1' ? -1 : Number(action === 'replace')),
     restart: ({id}, context) => requireGuest(context.reader, id).andThen((guest) => restartGuest(guest, context)),
     belongsTo: (resource, set) => resource.set === set,
   }
@@ -69,28 +76,38 @@ export function withLifecycle(type: GuestType, kind: ResourceKind): ResourceKind
 
 /** A template must exist before its clones are planned, and all empty containers of a node share one archive. */
 export const PARALLEL_CREATION: NonNullable<ResourceStage['parallel']> = {
-  isIndependent: ({action, desired, settings}) =>
-    action === 'create' && hasSource(desired.document) && settings['template'] !== '1',
+  isIndependent: ({action, desired, isUnfinished, settings}) =>
+    (action === 'create' || (isUnfinished === true && desired.userData !== undefined)) &&
+    desired.replaces === undefined &&
+    hasSource(desired.document) &&
+    settings['template'] !== '1',
   plan: (changes, context) =>
     safeTry(async function* () {
       const planner = new CreationPlanner(context)
+      const plans: GuestCreatePlan[] = []
       const writes: PlannedWrite[] = []
       for (const change of changes) {
         const wording = wordingFor(typeOf(change))
+        if (change.action !== 'create') {
+          writes.push((wait) => finish(change, {...context, wait}).mapErr((cause) => wording.failure(cause)))
+          continue
+        }
+
         // If another job has just taken the name or VMID, only this write fails, and that job's guest may be accepted.
-        const planned = await planner.plan(change)
+        const planned = (await planner.plan(change)).andTee((plan) => plans.push(plan))
         if (planned.isErr() && !isTakenByGuest(planned.error)) {
           yield* planned.mapErr((cause) => prefixed(`${change.kind} ${change.id}`, wording.failure(cause)))
         }
 
-        writes.push(() =>
+        writes.push((wait) =>
           planned
-            .asyncAndThen((plan) => plan.apply(context.wait))
-            .andThen(({vmid}) => completeOrRemove(vmid, change, context))
+            .asyncAndThen((plan) => plan.apply(wait))
+            .andThen(({vmid}) => completeOrRemove(vmid, change, {...context, wait}))
             .mapErr((cause) => wording.failure(cause)),
         )
       }
 
+      for (const plan of plans) yield* deleteHolders(plan, context)
       return ok(writes)
     }),
 }
@@ -119,7 +136,7 @@ function withLifeState(resource: Resource, reader: ClusterReader): ResultAsync<R
     return {
       ...resource,
       transient: {state: guest.status === 'stopped' ? 'stopped' : 'running'},
-      ...defined({set: origin?.set, source: template === undefined ? undefined : {template}}),
+      ...defined({origin, set: origin?.set, source: template === undefined ? undefined : {template}}),
     }
   })
 }
@@ -136,10 +153,14 @@ function markOf(id: string, desired: Desired, context: PlanContext): ResultAsync
 }
 
 function assess(kind: ResourceKind, change: Change, context: PlanContext): ResultAsync<Assessment, Failure> {
-  if (change.action === 'create') return assessCreation(change, context)
+  if (change.action === 'create') {
+    return assessCreation(change, context).mapErr((cause) => withRecordHint(cause, change, context))
+  }
+
   return safeTry(async function* () {
     const guest = yield* requireGuest(context.reader, change.id)
     if (change.action === 'delete') return assessDeletion(guest, change, context)
+    if (change.action === 'replace') return assessReplacement(guest, change, context)
 
     const {origin} = yield* originOf(change.id, context.reader)
     if (origin?.unfinished?.build !== undefined && !guest.template && change.keys.includes('template')) {
@@ -178,14 +199,15 @@ function write(kind: ResourceKind, change: Change, context: WriteContext): Resul
   if (change.action === 'create') return create(change, context)
   return safeTry(async function* () {
     const guest = yield* requireGuest(context.reader, change.id)
-    if (change.action === 'delete') return deleteGuest(guest, change, context)
-
-    const mark = yield* markOf(change.id, change.desired, context)
-    if (mark !== undefined) {
-      // The conversion to a template comes after all steps of the create command.
-      if (mark.isBlank !== true && !guest.template) yield* resumeFromSource(guest, mark, change, context)
-      return complete(change.id, change, context)
+    if (change.action === 'delete') {
+      return deleteGuest(guest, change, context).andThrough(() => forgetReplacements(context, guest.vmid))
     }
+
+    if (change.action === 'replace') {
+      return replaceGuest(guest, change, context).andThen((vmid) => completeOrRemove(vmid, change, context))
+    }
+
+    if ((yield* markOf(change.id, change.desired, context)) !== undefined) return finish(change, context)
 
     const state = change.keys.includes('state') ? change.settings['state'] : undefined
     // Shut down first, so that all changes apply immediately instead of becoming pending.
@@ -200,6 +222,28 @@ function write(kind: ResourceKind, change: Change, context: WriteContext): Resul
   })
 }
 
+/** Completes a guest that an earlier run has left unfinished. */
+function finish(change: Change, context: WriteContext): ResultAsync<void, Failure> {
+  return safeTry(async function* () {
+    const guest = yield* requireGuest(context.reader, change.id)
+    const mark = yield* markOf(change.id, change.desired, context)
+    // Another job has finished it since the plan was made.
+    if (mark === undefined) return ok()
+
+    // The conversion to a template comes after all steps of the create command.
+    if (mark.isBlank !== true && !guest.template) yield* resumeFromSource(guest, mark, change, context)
+    return complete(change.id, change, context)
+  })
+}
+
+/** Another guest can take the VMID or the name while a replacement is interrupted. */
+function withRecordHint(cause: Failure, {desired}: Change, {replacements}: PlanContext): Failure {
+  if (desired.replaces === undefined || !isTakenByGuest(cause)) return cause
+
+  const file = replacements?.fileOf(Number(desired.document['vmid']))
+  return {...cause, hint: `An interrupted replacement needs that VMID. To create a new guest instead, delete ${file}`}
+}
+
 function create(change: Change, context: WriteContext): ResultAsync<void, Failure> {
   return createUnfinished(change, context).andThen((vmid) => completeOrRemove(vmid, change, context))
 }
@@ -209,7 +253,7 @@ function createUnfinished(change: Change, context: WriteContext): ResultAsync<nu
   if (isTemplateWithoutSource(change)) return rebuildTemplate(change, context)
   if (!hasSource(change.desired.document)) return createBlank(change, context)
 
-  const planned = new CreationPlanner(context).plan(change)
+  const planned = new CreationPlanner(context).plan(change).andThrough((plan) => deleteHolders(plan, context))
   return planned.andThen((plan) => plan.apply(context.wait)).map(({vmid}) => vmid)
 }
 
@@ -239,6 +283,7 @@ function complete(id: string, change: Change, earlier: WriteContext): ResultAsyn
   const {start, state} = desired.document
   const isBlank = !hasSource(desired.document)
   return safeTry(async function* () {
+    yield* prepareSuccessor(id, change, context)
     const firewall = firewallBeforeStart(change, context)
     if (firewall !== undefined) yield* context.writeEarly(firewall)
     if (desired.userData !== undefined) {
@@ -253,6 +298,8 @@ function complete(id: string, change: Change, earlier: WriteContext): ResultAsyn
     yield* configureGuest(guest, {patch: (present) => ({...writable(desired, present), ...exact})}, context)
     if (isOn(start) || state === 'running') yield* setPower('start', guest, context)
     if (state === 'stopped' && guest.status !== 'stopped') yield* setPower('shutdown', guest, context)
+
+    yield* completeSuccessor(id, change, context)
     return reader.pve.service(GuestFinishService).removeMark(guest, (text) => wait.onWarning?.(text))
   })
 }

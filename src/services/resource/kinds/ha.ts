@@ -169,7 +169,7 @@ function assessResource(change: Change, context: PlanContext) {
     )
 }
 
-const HA_RESOURCE_KIND = new ConfigResource(HA_RESOURCE, {
+export const HA_RESOURCE_KIND = new ConfigResource(HA_RESOURCE, {
   kind: 'ha-resource',
   fields: {
     name: {

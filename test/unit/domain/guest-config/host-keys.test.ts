@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import {addressDoubt, instanceOf, parseHostKey} from '../../../../src/domain/guest-config/host-keys.js'
-import {withOrigin} from '../../../../src/domain/guest-config/origin.js'
 import {parseNics} from '../../../../src/domain/guest/address.js'
+import {withOrigin} from '../../../../src/domain/guest/origin.js'
 
 const KEY = `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${'B'.repeat(43)}`
 

@@ -2,8 +2,10 @@ import {expect} from 'chai'
 import {errAsync, okAsync} from 'neverthrow'
 import {failure, type Failure} from '../../../../src/domain/failure.js'
 import type {Guest} from '../../../../src/domain/guest.js'
+import {withProvenance} from '../../../../src/domain/template/provenance.js'
 import {ConfigRepository} from '../../../../src/repositories/guest/config.js'
 import {GuestRepository} from '../../../../src/repositories/guest/guests.js'
+import {GuestGrants} from '../../../../src/services/access/guest-grants.js'
 import {DeleteService} from '../../../../src/services/guest/delete.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {makePlan} from '../../../../src/services/operation/plan.js'
@@ -22,6 +24,11 @@ const late = failure('timeout', 'late')
 
 interface Course {
   readonly keepOld?: boolean
+  /** The VMID in the notes of the old template. */
+  readonly builtAs?: number
+  /** What has the old VMID after the build. */
+  readonly listed?: Guest
+  readonly granting?: Failure
   /** What becomes of the new names, by VMID: `lost` ones arrive unless `unnamed` says otherwise. */
   readonly names?: Readonly<Record<number, Failure>>
   readonly unnamed?: readonly number[]
@@ -33,7 +40,10 @@ interface Course {
 
 /** How it ended, and what the templates are called now; what is gone has no name. */
 async function replace({
+  builtAs = old.vmid,
+  granting,
   keepOld = false,
+  listed = old,
   names = {},
   needed,
   readBack,
@@ -45,12 +55,15 @@ async function replace({
     [old.vmid, NAME],
     [made.vmid, made.name],
   ])
-  pve.stub(Inventory).resources.callsFake(() => okAsync({nodes: [], guests: [old as Guest], storages: []}))
+  pve.stub(Inventory).resources.callsFake(() => okAsync({nodes: [], guests: [listed], storages: []}))
   pve.stub(ConfigRepository).change.callsFake(({vmid}, _what, {name}) => {
     const failed = names[vmid]
     if ((failed === undefined || failed === lost) && !unnamed.includes(vmid)) now.set(vmid, String(name))
     return failed === undefined ? okAsync(undefined) : errAsync(failed)
   })
+  const grants = pve.stub(GuestGrants)
+  grants.read.callsFake(() => okAsync({grants: [], warnings: []}))
+  grants.give.callsFake(() => (granting === undefined ? okAsync() : errAsync(granting)))
   const guests = pve.stub(GuestRepository)
   guests.config.callsFake(({vmid}) => (readBack ? errAsync(readBack) : okAsync({name: now.get(vmid)})))
   guests.delete.callsFake(({vmid}) => {
@@ -68,7 +81,12 @@ async function replace({
   })
   const done = await pve
     .service(TemplateReplacement)
-    .replace({guest: {...old, tags: []}, provenance, notes: ''}, made, keepOld, {deadline: 9})
+    .replace(
+      {guest: {...old, tags: []}, config: {description: withProvenance('', {...provenance, vmid: builtAs})}},
+      made,
+      keepOld,
+      {deadline: 9},
+    )
   const end = done.match(
     ({deleted, warnings}) => `${deleted ? 'deleted' : 'kept'}${warnings.length > 0 ? ' with a warning' : ''}`,
     ({kind}) => kind,
@@ -82,6 +100,12 @@ describe('a new template', () => {
     ['takes the name of the old one, which goes', {}, `deleted: undefined, ${NAME}`],
     ['leaves the old one under another name on request', {keepOld: true}, `kept: ${aside}, ${NAME}`],
     ['leaves one that linked clones need', {needed: no}, `kept with a warning: ${aside}, ${NAME}`],
+    ['goes again when it cannot get the grants', {granting: no}, `rolled-back: ${NAME}, undefined`],
+    [
+      'leaves another guest with the old VMID alone',
+      {listed: {...old, name: 'web'}},
+      `rolled-back: ${NAME}, undefined`,
+    ],
     ['has the name although the answer was lost', {names: {9001: lost}}, `deleted: undefined, ${NAME}`],
     ['goes again when it cannot have the name', {names: {9001: no}}, `rolled-back: ${NAME}, undefined`],
     ['goes again when its name did not change', {unnamed: [9001]}, `rolled-back: ${NAME}, undefined`],
@@ -95,6 +119,10 @@ describe('a new template', () => {
       expect(await replace(course)).to.equal(end)
     })
   }
+
+  it('never deletes a template that a build has not made', async () => {
+    expect(await replace({builtAs: 8000})).to.match(/^kept: debian-12-\d{8}, debian-12$/)
+  })
 
   it('a replaced template gets a unique name of a valid length', () => {
     const taken = [`${NAME}-20260102`, `${NAME}-20260102-2`].map((name) => ({name}))

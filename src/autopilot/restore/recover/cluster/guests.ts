@@ -259,7 +259,9 @@ function guestWithSameVmid(saved: SavedGuest, reader: ClusterReader) {
 function isRecovered(saved: SavedGuest, config: Readonly<Record<string, unknown>>): boolean {
   const {meta, ...withoutUid} = valuesOf(saved)
   if (isSameGuest(saved.type, valuesOf(saved), config)) return true
-  return vmCreationTime({meta}) === vmCreationTime(config) && isSameGuest(saved.type, withoutUid, config)
+  return (
+    vmCreationTime({meta}) === vmCreationTime({meta: config['meta']}) && isSameGuest(saved.type, withoutUid, config)
+  )
 }
 
 /**

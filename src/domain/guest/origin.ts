@@ -1,3 +1,4 @@
+import {compact} from '../compact.js'
 import {defined} from '../defined.js'
 
 /**
@@ -6,13 +7,14 @@ import {defined} from '../defined.js'
  *
  * Twelve random digits follow the milliseconds. After a lost reply, they prove which request has created the guest.
  *
- * The time may be followed by `from=TEMPLATE`. If `apply` has created the guest, `set=NAME` comes next, which allows that set of files to prune it.
+ * The time may be followed by `from=TEMPLATE`. If `apply` has created the guest, the digests of `made` and the time of
+ * `replaces` come next, and then `set=NAME`, which allows that set of files to prune it.
  *
  * Until the last step of the creation is done, the mark ends with `unfinished` and the fields of `Unfinished`. The notes are
  * the only free text that a clone request accepts, so the guest never exists without the mark.
  */
 const MARK =
-  /(?<!\s)\s*<!-- homelab: (\d+) created (\d{4}-\d\d-\d\dT[\d:.]+?)(\d{12})?Z(?: from=([\w.-]+))?(?: set=([\w.-]+))?( unfinished(?: [a-z]+=[\w.,-]*)*)? -->/g
+  /(?<!\s)\s*<!-- homelab: (\d+) created (\d{4}-\d\d-\d\dT[\d:.]+?)(\d{12})?Z(?: from=([\w.-]+))?(?: made=([\w,]+))?(?: replaces=(\d+))?(?: set=([\w.-]+))?( unfinished(?: [a-z]+=[\w.,-]*)*)? -->/g
 
 /** The facts that a retry needs to finish a guest, and cannot read from its half-changed configuration. */
 export interface Unfinished {
@@ -51,6 +53,16 @@ export interface BuildLease {
   readonly ownsImage: boolean
 }
 
+/** What `apply` has made a guest from. The values are digests, because a URL or user data can contain a secret. */
+export interface MadeFrom {
+  /** The name of its template, or its image. */
+  readonly source: string
+  /** `none` without user data, and `command` if a command has supplied it. */
+  readonly userData: string
+  /** Tells the templates or images with that name apart. Absent if nothing does. */
+  readonly build?: string | undefined
+}
+
 /** The contents of the mark. */
 export interface Origin {
   /** In ms since 1970. */
@@ -59,6 +71,9 @@ export interface Origin {
   readonly nonce?: string | undefined
   /** The name of the template that the guest was created from. */
   readonly from?: string | undefined
+  readonly made?: MadeFrom | undefined
+  /** The `createdMs` of the guest whose VMID and MAC addresses this one has taken over. */
+  readonly replaces?: number | undefined
   /** The set of files that has created the guest. The name contains only letters, digits and `_.-`. */
   readonly set?: string | undefined
   readonly unfinished?: Unfinished | undefined
@@ -74,13 +89,15 @@ export function newNonce(random: number): string {
 
 /** Adds the mark to the notes of a guest, and removes any other, e.g. that of the guest it was cloned from. */
 export function withOrigin(notes: unknown, vmid: number, origin: Origin): string {
-  const {createdMs, from, nonce = '', set, unfinished} = origin
+  const {createdMs, from, made, nonce = '', replaces, set, unfinished} = origin
   const time = new Date(createdMs).toISOString().replace('Z', `${nonce}Z`)
   // The name comes from the server, and must not end the comment.
   const source = from !== undefined && /^[\w.-]+$/.test(from) ? ` from=${from}` : ''
+  const digests = made === undefined ? '' : ` made=${compact([made.source, made.userData, made.build]).join(',')}`
+  const earlier = replaces === undefined ? '' : ` replaces=${replaces}`
   const owner = set === undefined ? '' : ` set=${set}`
   const state = unfinished === undefined ? '' : ` ${unfinishedText(unfinished)}`
-  const mark = `<!-- homelab: ${vmid} created ${time}${source}${owner}${state} -->`
+  const mark = `<!-- homelab: ${vmid} created ${time}${source}${digests}${earlier}${owner}${state} -->`
   return `${withoutOrigin(notes)}\n\n${mark}`.trimStart()
 }
 
@@ -92,10 +109,23 @@ export function withoutOrigin(notes: unknown): string {
 /** Reads the mark of a guest; undefined if homelab did not create the guest, or if the mark was removed. */
 export function readOrigin(notes: unknown, vmid: number): Origin | undefined {
   const marks = typeof notes === 'string' ? [...notes.matchAll(MARK)] : []
-  const [, , time = '', nonce, from, set, state] = marks.find(([, owner]) => Number(owner) === vmid) ?? []
+  const [, , time = '', nonce, from, digests, earlier, set, state] =
+    marks.find(([, owner]) => Number(owner) === vmid) ?? []
   const createdMs = Date.parse(`${time}Z`)
   if (Number.isNaN(createdMs)) return undefined
-  return {createdMs, ...defined({nonce, from, set}), ...(state !== undefined && {unfinished: parseUnfinished(state)})}
+
+  const [source, userData, build] = digests?.split(',') ?? []
+  const made = source === undefined || userData === undefined ? undefined : {source, userData, ...defined({build})}
+  const replaces = earlier === undefined ? undefined : Number(earlier)
+  const unfinished = state === undefined ? undefined : parseUnfinished(state)
+  return {createdMs, ...defined({nonce, from, made, replaces, set, unfinished})}
+}
+
+/** When the guest with these notes has replaced another, in ms since 1970. A copy of it is at least as new. */
+export function replacedAt(notes: unknown): number | undefined {
+  const [, vmid] = (typeof notes === 'string' && notes.matchAll(MARK).next().value) || []
+  const origin = readOrigin(notes, Number(vmid))
+  return origin?.replaces === undefined ? undefined : origin.createdMs
 }
 
 /** When homelab created the guest, in ms since 1970; undefined if it did not, or if the mark was removed. */

@@ -134,3 +134,15 @@ function loginFrom(env: Environment): Result<Login | undefined, Failure> {
 function invalid(message: string, hint: string): Result<never, Failure> {
   return fail('config-invalid', message, {hint})
 }
+
+/** Identifies the cluster of a context in its records. It survives a change of the endpoints, e.g. because a node is dead. */
+export function clusterKeyOf({
+  endpoints,
+  name,
+}: {
+  readonly endpoints: readonly string[]
+  readonly name: string
+}): string {
+  // Environment variables can name another cluster each time.
+  return name === ENVIRONMENT_CONTEXT ? `${name} ${endpoints[0]}` : name
+}

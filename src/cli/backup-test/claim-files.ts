@@ -1,14 +1,11 @@
-import {createHash} from 'node:crypto'
-import fs from 'node:fs'
 import os from 'node:os'
-import path from 'node:path'
 import type {Result} from 'neverthrow'
 import * as z from 'zod/mini'
-import {stateFolder, type AppEnvironment} from '../../config/locations.js'
+import type {AppEnvironment} from '../../config/locations.js'
 import {isAlive, processIdentity} from '../../config/process/identity.js'
-import {replaceFile} from '../../config/replace-file.js'
-import {readChecked, writing} from '../../config/state/state-file.js'
+import {readStateFiles, stateFile, stateKey} from '../../config/state/state-file.js'
 import type {Failure} from '../../domain/failure.js'
+import {ignoreFailure} from '../../domain/minor-failure.js'
 import type {Claim, Claims} from '../../domain/restore-test/claim.js'
 
 const savedClaim = z.object({
@@ -33,34 +30,25 @@ export class ClaimFiles implements Claims {
     endpoints: readonly string[],
   ) {
     // Machines may share a home folder, but cannot see each other's processes.
-    const key = createHash('sha256')
-      .update([os.hostname(), ...endpoints.toSorted()].join('\n'))
-      .digest('hex')
-    this.folder = path.join(stateFolder(environment), 'test-guests', key.slice(0, 12))
+    this.folder = `test-guests/${stateKey([os.hostname(), ...endpoints.toSorted()])}`
   }
 
   add(claim: Claim): Result<void, Failure> {
-    const file = this.fileOf(claim)
-    return writing(file, () => {
-      fs.mkdirSync(this.folder, {mode: 0o700, recursive: true})
-      replaceFile(file, JSON.stringify({...claim, process: processIdentity(process.pid)}), this.environment.unique())
-    })
+    return this.fileOf(claim).write({...claim, process: processIdentity(process.pid)})
   }
 
   remove(claim: Claim): void {
-    fs.rmSync(this.fileOf(claim), {force: true})
+    ignoreFailure(this.fileOf(claim).remove(), 'the next run finds that the guest of the claim is gone')
   }
 
   abandoned(): Claim[] {
-    const names = fs.existsSync(this.folder) ? fs.readdirSync(this.folder) : []
-    return names
-      .filter((name) => name.endsWith('.json'))
-      .map((name) => readChecked(path.join(this.folder, name), savedClaim).unwrapOr(undefined))
+    return readStateFiles(this.environment, this.folder, savedClaim)
+      .map((read) => read.unwrapOr(undefined))
       .filter((claim) => claim !== undefined)
       .filter((claim) => claim.obstacle !== undefined || !isAlive(claim.process))
   }
 
-  private fileOf({run, vmid}: Claim): string {
-    return path.join(this.folder, `${run}-${vmid}.json`)
+  private fileOf({run, vmid}: Claim) {
+    return stateFile(this.environment, `${this.folder}/${run}-${vmid}`, savedClaim)
   }
 }

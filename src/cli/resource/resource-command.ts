@@ -1,7 +1,10 @@
-import {ResultAsync, type Result} from 'neverthrow'
+import {Result, ResultAsync} from 'neverthrow'
+import {clusterKeyOf} from '../../config/resolve-context.js'
+import {readStateFiles, stateFile, stateKey} from '../../config/state/state-file.js'
+import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import {EXIT_CODES, failure, type Failure} from '../../domain/failure.js'
-import {requireDescribed} from '../../domain/resource/guest/replacement.js'
+import {replacementRecord, requireDescribed} from '../../domain/resource/guest/replacement.js'
 import {resourceTitle, type Change, type Desired} from '../../domain/resource/resource.js'
 import {homelab, prose, sentences} from '../../domain/text/advice.js'
 import type {Plan} from '../../services/operation/plan.js'
@@ -12,7 +15,6 @@ import {UndoableCommand} from '../entry/undoable-command.js'
 import {defaultSetName, loadResources} from './files.js'
 import type {PlanFlags} from './flags.js'
 import {appliedText, planText, planView} from './plan-text.js'
-import {replacementRecords} from './replacement-records.js'
 import {readSecret, saveSecret} from './secrets.js'
 import {stagedRecords} from './staged-records.js'
 import {templateBuilder} from './templates.js'
@@ -41,7 +43,7 @@ export abstract class ResourceCommand extends UndoableCommand {
       prune: flags.prune,
       replace: flags.replace,
       force: flags.force,
-      replacements: await this.replacements(),
+      replacements: await this.replacements(set),
       allowNoBackup: flags['allow-no-backup'],
       refuseRootOptions: !flags['allow-root-options'],
       emptyDisks: flags['empty-disks'],
@@ -69,8 +71,14 @@ export abstract class ResourceCommand extends UndoableCommand {
     )
   }
 
-  protected async replacements(): Promise<ReplacementRecords> {
-    return replacementRecords(this.environment, (await this.settings()).endpoints)
+  /** The records are on this machine, because the cluster has no place for them while neither guest exists. */
+  protected async replacements(set = ''): Promise<ReplacementRecords> {
+    const {environment} = this
+    const folder = `replacements/${stateKey([clusterKeyOf(await this.settings()), set])}`
+    return {
+      list: () => Result.combine(readStateFiles(environment, folder, replacementRecord)).map(compact),
+      of: (vmid) => stateFile(environment, `${folder}/${vmid}`, replacementRecord),
+    }
   }
 
   /** The access to files and programs that every plan can use. */

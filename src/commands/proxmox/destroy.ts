@@ -34,7 +34,7 @@ export default class Destroy extends ResourceCommand {
     if (!flags['dry-run']) this.unwrap(await awaitGuestTasks(await this.pve(), this.waitOptions(flags)))
 
     const settings = {set, isSetDerived: flags.set === undefined, allowNoBackup: flags['allow-no-backup']}
-    const plan = await this.unwrap(service.plan(desired, {...settings, replacements: await this.replacements()}))
+    const plan = await this.unwrap(service.plan(desired, {...settings, replacements: await this.replacements(set)}))
     return this.applyPlan(plan, flags, 'Apply')
   }
 }

@@ -1,14 +1,12 @@
-import {createHash} from 'node:crypto'
-import fs from 'node:fs'
-import path from 'node:path'
 import type {Result} from 'neverthrow'
 import * as z from 'zod/mini'
 import type {Failure} from '../../domain/failure.js'
 import type {SavedDrainPlan} from '../../domain/migration/drain.js'
 import type {DrainJournal} from '../../domain/migration/journal.js'
-import {stateFolder, type AppEnvironment} from '../locations.js'
+import type {StateFile} from '../../domain/state-file.js'
+import type {AppEnvironment} from '../locations.js'
 import {replaceFile} from '../replace-file.js'
-import {readChecked, writing} from './state-file.js'
+import {readChecked, stateFile, stateKey, writing} from './state-file.js'
 
 const who = {
   vmid: z.int(),
@@ -50,39 +48,10 @@ const plan = z.object({
 })
 
 /** The journals of one context, by node. */
-export function journalsOf(environment: AppEnvironment, context: string): (node: string) => DrainJournalFile {
-  return (node) => new DrainJournalFile(environment, context, node)
-}
-
-export class DrainJournalFile {
-  readonly #file: string
-  readonly #unique: () => string
-
-  constructor(environment: AppEnvironment, context: string, node: string) {
-    // Context names may contain characters that file names may not.
-    const key = createHash('sha256').update(`${context}\n${node}`).digest('hex').slice(0, 12)
-    const name = node.replace(/[^\w.-]/g, '_')
-    this.#file = path.join(stateFolder(environment), 'drains', `${name}-${key}.json`)
-    this.#unique = () => environment.unique()
-  }
-
-  get path(): string {
-    return this.#file
-  }
-
-  read(): Result<DrainJournal | undefined, Failure> {
-    return readChecked(this.#file, journal) as Result<DrainJournal | undefined, Failure>
-  }
-
-  write(next: DrainJournal): Result<void, Failure> {
-    return writing(this.#file, () => {
-      fs.mkdirSync(path.dirname(this.#file), {mode: 0o700, recursive: true})
-      replaceFile(this.#file, `${JSON.stringify(next, undefined, 2)}\n`, this.#unique())
-    })
-  }
-
-  remove(): Result<void, Failure> {
-    return writing(this.#file, () => fs.rmSync(this.#file, {force: true}))
+export function journalsOf(environment: AppEnvironment, context: string): (node: string) => StateFile<DrainJournal> {
+  return (node) => {
+    const name = `drains/${node.replace(/[^\w.-]/g, '_')}-${stateKey([context, node])}`
+    return stateFile(environment, name, journal) as StateFile<DrainJournal>
   }
 }
 

@@ -1,13 +1,9 @@
-import {createHash} from 'node:crypto'
-import fs from 'node:fs'
-import path from 'node:path'
 import type {Result} from 'neverthrow'
 import * as z from 'zod/mini'
 import type {Failure} from '../../domain/failure.js'
 import type {GuestRef} from '../../domain/guest.js'
-import {stateFolder, type AppEnvironment} from '../locations.js'
-import {replaceFile} from '../replace-file.js'
-import {readChecked, writing} from './state-file.js'
+import type {AppEnvironment} from '../locations.js'
+import {stateFile, stateKey} from './state-file.js'
 
 const schema = z.object({name: z.optional(z.string())})
 
@@ -21,25 +17,20 @@ export class StoppedGuestFiles {
 
   /** False for another guest with the same VMID. */
   has(guest: GuestRef): Result<boolean, Failure> {
-    return readChecked(this.fileOf(guest), schema).map((stored) => stored !== undefined && stored.name === guest.name)
+    return this.fileOf(guest)
+      .read()
+      .map((stored) => stored !== undefined && stored.name === guest.name)
   }
 
   add(guest: GuestRef): Result<void, Failure> {
-    const file = this.fileOf(guest)
-    return writing(file, () => {
-      fs.mkdirSync(path.dirname(file), {mode: 0o700, recursive: true})
-      replaceFile(file, `${JSON.stringify({name: guest.name})}\n`, this.environment.unique())
-    })
+    return this.fileOf(guest).write({name: guest.name})
   }
 
   remove(guest: GuestRef): Result<void, Failure> {
-    const file = this.fileOf(guest)
-    return writing(file, () => fs.rmSync(file, {force: true}))
+    return this.fileOf(guest).remove()
   }
 
-  private fileOf({vmid}: GuestRef): string {
-    // Context names may contain characters that file names may not.
-    const key = createHash('sha256').update(`${this.context}\n${this.storage}`).digest('hex').slice(0, 12)
-    return path.join(stateFolder(this.environment), 'storage-drains', `${vmid}-${key}.json`)
+  private fileOf({vmid}: GuestRef) {
+    return stateFile(this.environment, `storage-drains/${vmid}-${stateKey([this.context, this.storage])}`, schema)
   }
 }

@@ -1,8 +1,7 @@
-import type {Result} from 'neverthrow'
 import * as z from 'zod/mini'
 import {defined} from '../defined.js'
-import type {Failure} from '../failure.js'
 import {MAC_ADDRESS} from '../node/wake-on-lan.js'
+import type {StateFile} from '../state-file.js'
 
 const names = z.array(z.string())
 const optionalNumber = z.exactOptional(z.number())
@@ -60,11 +59,7 @@ export type RecordedHa = z.infer<typeof recordedHa>
 export type HaMode = NonNullable<RecordedHa['mode']>
 export type ShutdownRecord = z.infer<typeof shutdownRecord>
 
-export interface ShutdownRecordFile {
-  read(): Result<ShutdownRecord | undefined, Failure>
-  write(record: ShutdownRecord): Result<void, Failure>
-  remove(): Result<void, Failure>
-}
+export type ShutdownRecordFile = StateFile<ShutdownRecord>
 
 /** The states that a shutdown can leave an HA resource in. */
 export const HA_OFF_STATES: ReadonlySet<string> = new Set(['disabled', 'ignored', 'stopped'])

@@ -4,6 +4,7 @@
  */
 
 import {createHash} from 'node:crypto'
+import {defined} from '../defined.js'
 import {prose, type Prose} from '../text/advice.js'
 import type {VolumeFile} from './file.js'
 
@@ -49,14 +50,21 @@ export interface PublishedFile {
   readonly sizeBytes: number | undefined
   /** True if the stored file is unpacked, so that only its name can tell the published size. */
   readonly isCompressed: boolean
+  /** For a raw image, which keeps its size when its contents change. See `UrlHead`. */
+  readonly validator?: string | undefined
 }
 
 /** The stored file that is still the published one, or else the name for a new download. */
 export function chooseVersion(
-  {isCompressed, name, sizeBytes, url}: PublishedFile,
+  {isCompressed, name, sizeBytes, url, validator}: PublishedFile,
   files: readonly VolumeFile[],
 ): {readonly name: string; readonly current?: VolumeFile; readonly warning?: Prose} {
   const versions = versionsOf(name, files)
+  if (validator !== undefined) {
+    const wanted = withVersion(name, createHash('sha256').update(validator).digest().readUIntBE(0, 6))
+    return {name: wanted, ...defined({current: versions.find((file) => file.name === wanted)})}
+  }
+
   const [newest] = versions
   // Some servers answer every HEAD request with the size 0.
   if (sizeBytes === undefined || sizeBytes === 0) {
@@ -68,20 +76,6 @@ export function chooseVersion(
   const current = versions.find((file) => publishedBytes(file) === sizeBytes)
   if (current !== undefined) return {name: current.name, current}
   return {name: newest === undefined && !isCompressed ? name : withVersion(name, sizeBytes)}
-}
-
-/**
- * Like `chooseVersion`, for a raw image, which keeps its size when its contents change.
- * @param validator see `UrlHead`
- */
-export function chooseRawVersion(
-  name: string,
-  validator: string,
-  files: readonly VolumeFile[],
-): ReturnType<typeof chooseVersion> {
-  const version = createHash('sha256').update(validator).digest().readUIntBE(0, 6)
-  const current = files.find((file) => versionOf(name, file) === version)
-  return current === undefined ? {name: withVersion(name, version)} : {name: current.name, current}
 }
 
 export function uncheckedWarning({volume}: Pick<VolumeFile, 'volume'>, cause: string): Prose {

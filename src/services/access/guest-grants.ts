@@ -9,7 +9,7 @@ import {Service} from '../service.js'
 import {Visibility} from './visibility.js'
 
 interface HeldGrants {
-  readonly grants: readonly Grant[]
+  readonly grants: Grant[]
   /** What the login cannot see, so that the successor may lack it. */
   readonly warnings: readonly string[]
 }

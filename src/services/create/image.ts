@@ -3,7 +3,7 @@ import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import type {VolumeFile} from '../../domain/file/file.js'
 import type {ImageRef} from '../../domain/file/image.js'
-import {chooseRawVersion, chooseVersion, uncheckedWarning, versionsOf} from '../../domain/file/stored-download.js'
+import {chooseVersion, uncheckedWarning, versionsOf} from '../../domain/file/stored-download.js'
 import {choiceAmong, defaultFileStorage, type StorageChoice} from '../../domain/storage/choose.js'
 import {enableContentHint} from '../../domain/storage/enable-content.js'
 import {holdsFiles, type NodeStorage} from '../../domain/storage/storage.js'
@@ -58,18 +58,13 @@ export class ImageService extends Service {
       return ok({...fileNamed(plainName), present: stored.length > 0, outdated: []})
     }
 
-    const bySize = async () => {
-      const sizeBytes = (await this.downloads.facts(node, url)).unwrapOr(undefined)?.sizeBytes
-      const chosen = chooseVersion({url, name: plainName, sizeBytes, isCompressed: false}, stored)
-      const doubt =
-        isRaw && chosen.current ? uncheckedWarning(chosen.current, `cannot get the date of ${url}`) : undefined
-      return {...chosen, warning: chosen.warning ?? doubt}
-    }
-
-    const {current, name, warning} =
-      validator === undefined ? await bySize() : chooseRawVersion(plainName, validator, stored)
+    const facts = validator === undefined ? await this.downloads.facts(node, url).unwrapOr(undefined) : undefined
+    const published = {url, name: plainName, sizeBytes: facts?.sizeBytes, isCompressed: false, validator}
+    const {current, name, warning} = chooseVersion(published, stored)
+    const doubt =
+      current && isRaw && validator === undefined ? uncheckedWarning(current, `no date for ${url}`) : undefined
     const present = current !== undefined
-    return ok({...fileNamed(name), present, outdated: present ? [] : stored, warning})
+    return ok({...fileNamed(name), present, outdated: present ? [] : stored, warning: warning ?? doubt})
   }
 
   /** Downloads the file, unless it exists. */

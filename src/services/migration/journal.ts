@@ -1,14 +1,10 @@
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import type {DrainJournal} from '../../domain/migration/journal.js'
+import type {StateFile} from '../../domain/state-file.js'
 
 /** Stores the journal of one node in one cluster. */
-export interface JournalStore {
-  read(): Result<DrainJournal | undefined, Failure>
-  /** Returns after the journal was written to disk. */
-  write(journal: DrainJournal): Result<void, Failure>
-  remove(): Result<void, Failure>
-}
+export type JournalStore = Omit<StateFile<DrainJournal>, 'path'>
 
 /** Writes the journal of a running drain. Only the last process to take over the journal may change it. */
 export class JournalKeeper {

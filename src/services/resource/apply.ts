@@ -95,13 +95,10 @@ export class ApplyService extends Service {
       const reports = [...result.comparisons.map((comparison) => reportOf(comparison)), ...result.unknown, ...others]
       const remaining = reports.filter((report) => differs(report) || report.pending !== undefined)
       const changed = execution.done.length + waiting.length > 0
-      const outdated = reports
-        .filter((report) => report.outdated !== undefined)
-        .map(({id, kind, notes, outdated: reasons, title}) => ({
-          kind,
-          ...defined({id, notes, outdated: reasons}),
-          title,
-        }))
+      const noted = reports.filter(({outdated}) => outdated !== undefined)
+      const outdated = noted.map(({id, kind, notes, outdated: why, title}) =>
+        defined({kind, id, title, outdated: why, notes}),
+      )
       const skipped = checked.filter(({isSkipped}) => isSkipped).map((entry) => reportOf(entry).title)
       return ok({
         ok: !remaining.some(differs),

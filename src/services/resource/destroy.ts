@@ -1,4 +1,4 @@
-import {ok, safeTry, type ResultAsync} from 'neverthrow'
+import {ok, Result, safeTry, type ResultAsync} from 'neverthrow'
 import {compact} from '../../domain/compact.js'
 import type {Failure} from '../../domain/failure.js'
 import {commandTopic, vmidIn, type Guest} from '../../domain/guest.js'
@@ -9,8 +9,7 @@ import type {Plan} from '../operation/plan.js'
 import {Service} from '../service.js'
 import {ApplyService, type Applied, type Diff} from './apply.js'
 import {guestIndex, unreachableGuests} from './guest/lookup.js'
-import {forgetReplacements} from './guest/records.js'
-import type {ApplySettings} from './kind.js'
+import type {ApplySettings, ReplacementRecords} from './kind.js'
 import {isGuest} from './kinds/checks.js'
 import {requireSameCheckout} from './other-set.js'
 import {inParallel, Readers} from './read.js'
@@ -56,11 +55,16 @@ export class DestroyService extends Service {
         apply: (options) =>
           plan
             .apply(options)
-            .andThrough(() => forgetReplacements(settings))
+            .andThrough(() => forgetAll(settings.replacements))
             .map((applied) => ({...applied, kept})),
       })
     })
   }
+}
+
+/** No later guest may get the grants of one that an interrupted replacement has deleted. */
+function forgetAll(records: ReplacementRecords | undefined): Result<unknown, Failure> {
+  return records?.list().andThen((all) => Result.combine(all.map(({vmid}) => records.of(vmid).remove()))) ?? ok()
 }
 
 /** The guests of silent nodes that the files do not name. Their marks cannot be read, so their names have to decide. */

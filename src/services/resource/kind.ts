@@ -7,6 +7,7 @@ import type {ReplacementRecord} from '../../domain/resource/guest/replacement.js
 import type {StagedRecords} from '../../domain/resource/network/staged-record.js'
 import type {Change, Desired, Resource, ResourceId, SecretReference} from '../../domain/resource/resource.js'
 import type {Patch, Settings, Value} from '../../domain/resource/settings.js'
+import type {StateFile} from '../../domain/state-file.js'
 import type {CloudImage} from '../../domain/template/image-catalog.js'
 import type {Prose} from '../../domain/text/advice.js'
 import type {Secret} from '../../domain/text/secret.js'
@@ -188,12 +189,10 @@ export interface ApplySettings {
   readonly guard?: (changes: readonly Change[], run: () => ResultAsync<void, Failure>) => ResultAsync<void, Failure>
 }
 
-/** The replacements that this machine has begun and not finished. */
+/** The replacements that this machine has begun for a set of files, and not finished. */
 export interface ReplacementRecords {
-  fileOf(vmid: number): string
   list(): Result<ReplacementRecord[], Failure>
-  save(record: ReplacementRecord): Result<void, Failure>
-  remove(vmid: number): Result<void, Failure>
+  of(vmid: number): StateFile<ReplacementRecord>
 }
 
 /** A VM whose template was not found. */

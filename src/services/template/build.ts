@@ -1,4 +1,4 @@
-import {ok, okAsync, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import type {CreationDefaults, CreationLayers} from '../../domain/create/defaults.js'
 import type {VmHardware} from '../../domain/create/vm-hardware.js'
@@ -22,7 +22,7 @@ import {ReleaseGate} from '../access/release.js'
 import {nativeOptions} from '../create/native.js'
 import {previewGuest} from '../create/report.js'
 import {AddressCheck} from '../guest-config/address-check.js'
-import {makePlan, type ApplyOptions, type Plan} from '../operation/plan.js'
+import {makePlan, type Plan} from '../operation/plan.js'
 import {ReachCheck} from '../placement/reach.js'
 import {Service} from '../service.js'
 import {checksumWarnings, PublishedChecksums} from './checksum.js'
@@ -211,24 +211,14 @@ export class TemplateBuildService extends Service {
         ...deleted.map((volume) => ({node, command: `pvesm free ${shellWord(volume)}`})),
       ],
       apply: (options) =>
-        this.maker.make(template, options).andThen((made) => {
-          const built = {...made, serves}
-          return swap === undefined
-            ? okAsync(built)
-            : this.takeOver(swap.old, built, replace?.keepOld === true, options)
+        this.steps<BuiltTemplate>(async function* () {
+          const made = yield* this.maker.make(template, options)
+          const named =
+            swap && (yield* await this.replacement.replace(swap.old, made, replace?.keepOld === true, options))
+          return ok({...(named ?? made), serves})
         }),
     })
     return {...plan, template}
-  }
-
-  private takeOver(old: OldTemplate, built: BuiltTemplate, keepOld: boolean, options: ApplyOptions) {
-    return this.steps<BuiltTemplate>(async function* () {
-      const {warnings, ...previous} = yield* await this.replacement.replace(old, built, keepOld, options)
-      for (const text of warnings) options.onWarning?.(text)
-
-      const all = [...(built.warnings ?? []), ...warnings]
-      return ok({...built, name: old.guest.name, previous, ...(all.length > 0 && {warnings: all})})
-    })
   }
 
   private placeAll(

@@ -155,29 +155,17 @@ export class TemplateRefreshService extends Service {
     {keepOld}: TemplateRefreshRequest,
     options: ApplyOptions,
   ): Promise<Result<RefreshedTemplate, Failure>> {
-    const {guest, provenance} = judged
     const made = await this.maker.make(placed, options)
     if (made.isErr()) return err(made.error)
 
     const replaced = await this.replacement.replace(judged, made.value, keepOld, options)
-    return replaced.map(({warnings: kept, ...previous}) => {
-      for (const text of kept) options.onWarning?.(prose`${guest.name} on ${guest.node}: ${text}`)
-
-      const {builtAt, image, node, steps, task, vmid, warnings = []} = made.value
-      const all = [...checksumWarnings(judged.image), ...warnings, ...kept]
+    return replaced.map(({placement: _placement, previous, storage: _storage, warnings = [], ...template}) => {
+      const all = [...checksumWarnings(judged.image), ...warnings]
       return {
-        vmid,
-        name: guest.name,
-        type: 'qemu',
-        node,
-        template: true,
+        ...template,
         changed: true,
-        image,
-        builtAt,
-        task,
-        steps,
         ...defined({reason: judged.reason, warnings: all.length > 0 ? all : undefined}),
-        previous: {...previous, builtAt: provenance.builtAt},
+        previous: {...previous, builtAt: judged.provenance.builtAt},
       }
     })
   }

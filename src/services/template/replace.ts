@@ -29,7 +29,7 @@ export interface PreviousTemplate {
   readonly keptBecause?: string
 }
 
-type Replaced = PreviousTemplate & {readonly warnings: readonly Prose[]}
+type Successor = MadeTemplate & {readonly previous: PreviousTemplate}
 
 const DELETION = {stopFirst: false, purge: false, unreferencedDisks: false}
 
@@ -63,7 +63,7 @@ export class TemplateReplacement extends Service {
     made: MadeTemplate,
     keepOld: boolean,
     waitOptions: WaitOptions,
-  ): Promise<Result<Replaced, Failure>> {
+  ): Promise<Result<Successor, Failure>> {
     const {guest} = old
     const swapped = await this.swapNames(old, made, waitOptions)
     if (swapped.isErr()) return err(await this.undo(guest, made, swapped.error, waitOptions))
@@ -71,22 +71,26 @@ export class TemplateReplacement extends Service {
     const {dated, leftovers} = swapped.value
     for (const leftover of leftovers) await this.deleteLeftover(leftover, guest.vmid, waitOptions)
 
-    const kept = {vmid: guest.vmid, deleted: false, name: dated}
-    const keptBecause = reasonToKeep(old, keepOld)
-    if (keptBecause !== undefined) return ok({...kept, keptBecause, warnings: []})
+    const reason = reasonToKeep(old, keepOld)
+    const deleted = reason === undefined ? await this.delete({...guest, name: dated}, waitOptions) : ok([])
+    const keptBecause = deleted.isErr() ? deleted.error.message : reason
+    const warnings = deleted.unwrapOr([`the old template is kept as ${dated} (VM ${guest.vmid}): ${keptBecause}`])
+    for (const text of warnings) waitOptions.onWarning?.(prose`${guest.name} on ${guest.node}: ${text}`)
 
-    const plan = await this.deletion.plan({...guest, name: dated}, DELETION, await this.deletion.guestJobs())
-    const warnings = plan.map((found) => found.warnings).unwrapOr([])
-    const deleted = await plan.asyncAndThen((found) => found.apply(waitOptions))
-    return deleted.match(
-      () => ok({vmid: guest.vmid, deleted: true, warnings}),
-      ({message}) =>
-        ok({
-          ...kept,
-          keptBecause: message,
-          warnings: [...warnings, `the old template is kept as ${dated} (VM ${guest.vmid}): ${message}`],
-        }),
-    )
+    const all = [...(made.warnings ?? []), ...warnings]
+    const fate = keptBecause === undefined ? {deleted: true} : {deleted: false, name: dated, keptBecause}
+    return ok({
+      ...made,
+      name: guest.name,
+      previous: {vmid: guest.vmid, ...fate},
+      ...(all.length > 0 && {warnings: all}),
+    })
+  }
+
+  /** Returns the warnings of the deletion. */
+  private async delete(template: Guest, waitOptions: WaitOptions): Promise<Result<readonly Prose[], Failure>> {
+    const planned = this.deletion.plan(template, DELETION, await this.deletion.guestJobs())
+    return planned.andThen((plan) => plan.apply(waitOptions).map(() => plan.warnings))
   }
 
   /** Returns the new name of the old template, and the other templates with the temporary name of the new one. */
@@ -120,8 +124,7 @@ export class TemplateReplacement extends Service {
     const config = await this.guests.config(leftover).unwrapOr({})
     if (ownProvenance(leftover.vmid, config)?.replaces !== replaced) return
 
-    const plan = this.deletion.plan(leftover, DELETION, await this.deletion.guestJobs())
-    const deleted = await plan.andThen((found) => found.apply(waitOptions))
+    const deleted = await this.delete(leftover, waitOptions)
     const label = `${guestLabel(leftover)}, which an interrupted build had left`
     waitOptions.onWarning?.(deleted.isOk() ? `removed ${label}` : `cannot remove ${label}: ${deleted.error.message}`)
   }

@@ -57,10 +57,7 @@ describe('apply --replace', () => {
     const surroundings = await surroundedVm()
     const [before, mark] = [await surroundings(), markOf('web')]
     const plan = (await apply(`--replace web ${FORCE} --dry-run`)).stdout
-    expect(plan)
-      .to.contain('-/+ vm web')
-      .and.contain('will prune the backups')
-      .and.contain('firewall, grants, HA resource')
+    expect(plan).to.contain('-/+ vm web').and.contain('will prune the backups').and.contain('keeps its VMID')
 
     for (const fatal of [/^POST .*clone$/, /^POST \/cluster\/ha\/resources$/]) {
       homelab.cluster.intercept = ({method, path: to}) => (fatal.test(`${method} ${to}`) ? GONE : undefined)

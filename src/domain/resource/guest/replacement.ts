@@ -1,11 +1,11 @@
 import {ok, type Result} from 'neverthrow'
-import type {Grant} from '../../access/grant.js'
+import * as z from 'zod/mini'
 import {numberedNames} from '../../create/names.js'
 import {defined} from '../../defined.js'
 import {netValue} from '../../device/net-spec.js'
-import type {Dictionary} from '../../dictionary.js'
 import {fail, type Failure} from '../../failure.js'
 import type {GuestType} from '../../guest.js'
+import type {Origin} from '../../guest/origin.js'
 import {shortList} from '../../text/lines.js'
 import {didYouMean} from '../../text/suggest.js'
 import type {Change, Desired, Resource} from '../resource.js'
@@ -15,35 +15,42 @@ import {textOf} from './values.js'
 
 const MAX_NAMED = 10
 
-/** What a new guest takes over from the one that it replaces, unless its file says otherwise. */
-export interface GuestPlace {
+const text = z.string()
+const settingsSchema: z.ZodMiniType<Settings> = z.record(text, z.union([text, z.array(text)]))
+
+/** Saved before a guest is deleted, and removed when its successor is complete. Backup jobs and HA rules keep its VMID. */
+export const replacementRecord = z.object({
+  kind: text,
+  name: text,
   /** See `Origin.replaces`. */
-  readonly replaces: number
-  readonly vmid: number
-  readonly node: string
-  readonly pool?: string | undefined
-  readonly nets: Settings
-  readonly isRunning: boolean
-}
-
-/** What Proxmox VE keeps about a guest outside its configuration, and deletes with it. Backup jobs keep its VMID. */
-export interface Surroundings {
-  readonly firewall: Settings
-  readonly grants: readonly Grant[]
-  /** Its HA resource. HA rules keep naming it. */
-  readonly ha?: Settings | undefined
-  /** Its replication jobs, by ID. */
-  readonly replications: Dictionary<Settings>
-}
-
-/** Saved before a guest is deleted, and removed when its successor is complete. */
-export interface ReplacementRecord extends GuestPlace, Surroundings {
-  readonly set: string
-  readonly kind: string
-  readonly name: string
+  replaces: z.number(),
   /** The `createdMs` of the successor that has got the firewall and the grants. */
-  readonly givenTo?: number | undefined
-}
+  givenTo: z.optional(z.number()),
+  vmid: z.int(),
+  node: text,
+  pool: z.optional(text),
+  nets: settingsSchema,
+  isRunning: z.boolean(),
+  firewall: settingsSchema,
+  grants: z.array(
+    z.object({
+      path: text,
+      type: z.enum(['group', 'token', 'user']),
+      subject: text,
+      role: text,
+      propagates: z.boolean(),
+    }),
+  ),
+  ha: z.optional(settingsSchema),
+  /** By the ID of the job. */
+  replications: z.record(text, settingsSchema),
+})
+
+export type ReplacementRecord = z.infer<typeof replacementRecord>
+/** What a new guest takes over from the one that it replaces, unless its file says otherwise. */
+type GuestPlace = Pick<ReplacementRecord, 'isRunning' | 'nets' | 'node' | 'pool' | 'replaces' | 'vmid'>
+/** What Proxmox VE keeps about a guest outside its configuration, and deletes with it. */
+export type Surroundings = Pick<ReplacementRecord, 'firewall' | 'grants' | 'ha' | 'replications'>
 
 /** True if `--replace NAME` means this guest: by its name, by the name of its group, or by the VMID in its file. */
 export function isNamedBy({document: {count, name, vmid}}: Desired, named: string): boolean {
@@ -68,6 +75,11 @@ export function isRecordOf(record: ReplacementRecord, {document: {name, vmid}, k
   return record.kind === kind && (vmid === undefined ? record.name === name : record.vmid === Number(vmid))
 }
 
+/** True if the guest has our mark for this record, and has yet to get the recorded things. */
+export function isSuccessor(origin: Origin | undefined, {replaces}: ReplacementRecord): boolean {
+  return origin?.replaces === replaces && origin.unfinished !== undefined
+}
+
 export function placeOf({id, identity, origin, settings, transient}: Resource): GuestPlace {
   return {
     replaces: origin?.createdMs ?? 0,
@@ -79,14 +91,15 @@ export function placeOf({id, identity, origin, settings, transient}: Resource): 
   }
 }
 
-/** The desired state of a guest, completed with the place of the one that it replaces. */
-export function inPlaceOf(desired: Desired, place: GuestPlace): Desired {
+/** Completes the desired state of a new guest with the place of the one that it replaces. */
+export function inPlaceOf(change: Change, place: GuestPlace): Change {
+  const {desired} = change
   const {document, kind} = desired
   const type = kind === 'vm' ? 'qemu' : 'lxc'
   const start = (place.isRunning && document['state'] === undefined) || undefined
   const node = (document['node'] ?? 'auto') === 'auto' ? place.node : String(document['node'])
   const named = JSON.stringify(document).toUpperCase()
-  return {
+  const placed: Desired = {
     ...desired,
     replaces: place.replaces,
     // A removal after a failure would also take the VMID out of its backup jobs.
@@ -96,6 +109,7 @@ export function inPlaceOf(desired: Desired, place: GuestPlace): Desired {
       return {...patch, ...keptNets(type, place.nets, applyPatch(present, patch), named)}
     },
   }
+  return {...change, desired: placed}
 }
 
 /**

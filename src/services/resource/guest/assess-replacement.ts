@@ -27,6 +27,9 @@ import {prepareRequest} from './create.js'
 import {assessDeletion} from './delete.js'
 import {readSurroundings} from './surroundings.js'
 
+/** The privileges to create a guest, and to change its mark and its NICs. */
+const FOR_EVERY_GUEST = ['VM.Allocate', 'VM.Audit', 'VM.Config.Options', 'VM.Config.Network']
+
 /** Checks the deletion of a guest, the creation of its successor, and that the successor can take its place. */
 export function assessReplacement(
   guest: Guest,
@@ -45,7 +48,7 @@ export function assessReplacement(
     const planned = await prepareRequest(creation, undefined, context).andThen((prepared) => prepared.plan())
     if (planned.isOk()) yield* checkSuccessor(guest, planned.value.guest, {...change, ...surroundings}, context)
 
-    const notes = [`keeps its ${keptParts(guest, surroundings).join(', ')}`]
+    const notes = ['keeps its VMID and MAC addresses, and any pool, firewall, grants, jobs, HA and replication']
     return ok({...created, ...combined([deletion, {notes, warnings: [...reuse, ...surroundings.warnings]}, created])})
   })
 }
@@ -135,38 +138,18 @@ export function checkSuccessor(
     if (onGuest.length === 0 && elsewhere === undefined) return ok()
 
     const [path, ...privileges] = elsewhere ?? ['/vms', ...onGuest]
-    return fail(
-      'permission',
-      `this login could not create the new guest: it lacks ${privileges.join(', ')} on ${path}`,
-      {
-        details: {reason: 'privilege-missing', path, privileges},
-      },
-    )
+    const message = `this login could not create the new guest: it lacks ${privileges.join(', ')} on ${path}`
+    return fail('permission', message, {details: {reason: 'privilege-missing', path, privileges}})
   })
 }
 
-/** The privileges for the mark, the NICs and the most common options of a new guest. */
+/** The privileges for the most common options of a new guest. */
 function privilegesFor({creation, parameters, setup}: NumberedGuest, isStarted: boolean): string[] {
   return compact([
-    'VM.Allocate',
-    'VM.Audit',
-    'VM.Config.Options',
-    'VM.Config.Network',
+    ...FOR_EVERY_GUEST,
     'cores' in parameters && 'VM.Config.CPU',
     'memory' in parameters && 'VM.Config.Memory',
     (creation.kind === 'create' || setup.diskBytes !== undefined) && 'VM.Config.Disk',
     isStarted && 'VM.PowerMgmt',
-  ])
-}
-
-function keptParts({pool}: Guest, {firewall, grants, ha, replications}: Surroundings): string[] {
-  return compact([
-    'VMID',
-    'MAC addresses',
-    pool !== undefined && 'pool',
-    Object.keys(firewall).length > 0 && 'firewall',
-    grants.length > 0 && 'grants',
-    ha !== undefined && 'HA resource',
-    Object.keys(replications).length > 0 && 'replication',
   ])
 }

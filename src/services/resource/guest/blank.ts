@@ -27,17 +27,7 @@ const isSetLater = ([key, value]: readonly [string, unknown]) =>
   key === 'lxc' || key === 'state' || (key === 'template' && value === '1')
 
 /** Keys that only the create commands understand. They would be ignored for a guest without a source. */
-const NEED_SOURCE = [
-  'checksum',
-  'download',
-  'linked',
-  'secureBoot',
-  'sshKeys',
-  'storage',
-  'tpm',
-  'userData',
-  'userDataCommand',
-]
+const NEED_SOURCE = 'checksum download linked secureBoot sshKeys storage tpm userData userDataCommand'.split(' ')
 
 const resourcesOf = ({pve}: ClusterReader) => pve.repository(Inventory).resources(undefined, 'all')
 

@@ -33,8 +33,7 @@ import {CreatedGuests, requireGuest} from './lookup.js'
 import {assessPower, restartGuest, setPower} from './power.js'
 import {readState} from './read.js'
 import {isTemplateWithoutSource, rebuildTemplate} from './rebuild-template.js'
-import {forgetReplacements} from './records.js'
-import {completeSuccessor, prepareSuccessor, replaceGuest} from './replace.js'
+import {handOver, replaceGuest} from './replace.js'
 import {reviewGuest} from './review.js'
 import {configureGuest, writable} from './update.js'
 import {checkUserDataResume, runUserData} from './user-data.js'
@@ -200,7 +199,7 @@ function write(kind: ResourceKind, change: Change, context: WriteContext): Resul
   return safeTry(async function* () {
     const guest = yield* requireGuest(context.reader, change.id)
     if (change.action === 'delete') {
-      return deleteGuest(guest, change, context).andThrough(() => forgetReplacements(context, guest.vmid))
+      return deleteGuest(guest, change, context).andThrough(() => context.replacements?.of(guest.vmid).remove() ?? ok())
     }
 
     if (change.action === 'replace') {
@@ -240,7 +239,7 @@ function finish(change: Change, context: WriteContext): ResultAsync<void, Failur
 function withRecordHint(cause: Failure, {desired}: Change, {replacements}: PlanContext): Failure {
   if (desired.replaces === undefined || !isTakenByGuest(cause)) return cause
 
-  const file = replacements?.fileOf(Number(desired.document['vmid']))
+  const file = replacements?.of(Number(desired.document['vmid'])).path
   return {...cause, hint: `An interrupted replacement needs that VMID. To create a new guest instead, delete ${file}`}
 }
 
@@ -283,7 +282,7 @@ function complete(id: string, change: Change, earlier: WriteContext): ResultAsyn
   const {start, state} = desired.document
   const isBlank = !hasSource(desired.document)
   return safeTry(async function* () {
-    yield* prepareSuccessor(id, change, context)
+    yield* handOver('first', id, change, context)
     const firewall = firewallBeforeStart(change, context)
     if (firewall !== undefined) yield* context.writeEarly(firewall)
     if (desired.userData !== undefined) {
@@ -299,7 +298,7 @@ function complete(id: string, change: Change, earlier: WriteContext): ResultAsyn
     if (isOn(start) || state === 'running') yield* setPower('start', guest, context)
     if (state === 'stopped' && guest.status !== 'stopped') yield* setPower('shutdown', guest, context)
 
-    yield* completeSuccessor(id, change, context)
+    yield* handOver('last', id, change, context)
     return reader.pve.service(GuestFinishService).removeMark(guest, (text) => wait.onWarning?.(text))
   })
 }

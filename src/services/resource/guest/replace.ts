@@ -1,11 +1,12 @@
-import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {cloudInitDrive} from '../../../domain/guest-config/cloud-init.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
-import {createdAt, readOrigin} from '../../../domain/guest/origin.js'
-import {creationOf, placeOf, type ReplacementRecord} from '../../../domain/resource/guest/replacement.js'
+import {readOrigin} from '../../../domain/guest/origin.js'
+import {creationOf, isSuccessor, placeOf, type ReplacementRecord} from '../../../domain/resource/guest/replacement.js'
 import type {Change, Resource} from '../../../domain/resource/resource.js'
 import {hasAgent} from '../../../domain/restore-test/boot-watch.js'
+import type {StateFile} from '../../../domain/state-file.js'
 import {isCausedByOtherClient} from '../../../repositories/failure.js'
 import {isAgentRestricted} from '../../guest/wait-checks.js'
 import {WaitService} from '../../guest/wait.js'
@@ -15,8 +16,6 @@ import {CreationPlanner, deleteHolders} from './create.js'
 import {assessDeletion, deleteGuest} from './delete.js'
 import {requireGuest} from './lookup.js'
 import {readState} from './read.js'
-import {replacementsOf} from './records.js'
-import {isSuccessor} from './review.js'
 import {attach, detach, readSurroundings, restoreAccess} from './surroundings.js'
 
 /**
@@ -25,12 +24,11 @@ import {attach, detach, readSurroundings, restoreAccess} from './surroundings.js
  * @returns the VMID
  */
 export function replaceGuest(guest: Guest, change: Change, context: WriteContext): ResultAsync<number, Failure> {
-  const {replacements, wait} = context
+  const {wait} = context
+  const file = context.replacements?.of(guest.vmid)
   const plan = () => new CreationPlanner(context).plan(creationOf(change))
   return safeTry(async function* () {
-    if (replacements === undefined || change.present === undefined) {
-      return fail('usage', 'guests cannot be replaced here')
-    }
+    if (file === undefined || change.present === undefined) return fail('usage', 'guests cannot be replaced here')
 
     let planned = yield* plan()
     if (planned.guest.fetchSource !== undefined) {
@@ -38,16 +36,18 @@ export function replaceGuest(guest: Guest, change: Change, context: WriteContext
       planned = yield* plan()
     }
 
-    const record = yield* recordOf(guest, change.present, {...context, reader: context.reader.fresh()})
+    const record = yield* recordOf(guest, change.present, yield* file.read(), context)
     yield* checkSuccessor(guest, planned.guest, {...change, ...record}, context)
     yield* assessDeletion(guest, change, context)
     yield* deleteHolders(planned, context)
 
-    yield* replacements.save(record)
-    const deleted = await detach(guest, record, context).andThen(() => deleteOld(change, context))
+    yield* file.write(record)
+    const deleted = await detach(guest, record, context)
+      .andThen(() => requireOld(change, context))
+      .andThen((old) => deleteGuest(old, change, {...context, reader: context.reader.fresh()}))
     if (deleted.isErr()) {
       // Another job that replaces the same guest may rely on the same record.
-      if (!isCausedByOtherClient(deleted.error)) await putBack(change, record, context)
+      if (!isCausedByOtherClient(deleted.error)) await putBack(change, record, file, context)
       return err(deleted.error)
     }
 
@@ -55,18 +55,16 @@ export function replaceGuest(guest: Guest, change: Change, context: WriteContext
   })
 }
 
-function recordOf(guest: Guest, present: Resource, context: WriteContext): ResultAsync<ReplacementRecord, Failure> {
-  return safeTry(async function* () {
-    const earlier = (yield* replacementsOf(context)).find(({vmid}) => vmid === guest.vmid)
+function recordOf(guest: Guest, present: Resource, earlier: ReplacementRecord | undefined, {reader}: WriteContext) {
+  return safeTry<ReplacementRecord, Failure>(async function* () {
     // A successor that has failed never got all that its predecessor had.
-    if (earlier !== undefined && isSuccessor(present, earlier)) return ok(earlier)
+    if (earlier !== undefined && isSuccessor(present.origin, earlier)) return ok(earlier)
 
     const place = placeOf(present)
-    const {warnings: _, ...surroundings} = yield* readSurroundings(guest, context.reader)
+    const {warnings: _, ...surroundings} = yield* readSurroundings(guest, reader.fresh())
     // An interrupted run may already have stopped the guest, and taken it out of HA and replication.
     const before = earlier?.replaces === place.replaces ? earlier : undefined
     return ok({
-      set: context.set ?? '',
       kind: present.kind,
       name: guest.name ?? '',
       ...place,
@@ -78,94 +76,68 @@ function recordOf(guest: Guest, present: Resource, context: WriteContext): Resul
   })
 }
 
-/** Reads the old guest again. Fails with `conflict` if its VMID now belongs to another one. */
-function requireOld({id, present}: Change, {reader}: WriteContext): ResultAsync<Guest, Failure> {
-  const now = reader.fresh()
-  return requireGuest(now, id)
-    .andThen((guest) => readState(now, guest))
-    .andThen(({config, guest}) =>
-      createdAt(config['description'], guest.vmid) === present?.origin?.createdMs
-        ? ok(guest)
-        : fail('digest-changed', 'someone else has replaced it since the plan was made'),
-    )
+function readAgain(id: string, context: WriteContext) {
+  const reader = context.reader.fresh()
+  return requireGuest(reader, id)
+    .andThen((guest) => readState(reader, guest))
+    .map(({config, guest}) => ({config, guest, origin: readOrigin(config['description'], guest.vmid)}))
 }
 
-function deleteOld(change: Change, context: WriteContext): ResultAsync<void, Failure> {
-  return requireOld(change, context).andThen((old) =>
-    deleteGuest(old, change, {...context, reader: context.reader.fresh()}),
+/** Fails with `digest-changed` if the VMID of the old guest now belongs to another one. */
+function requireOld({id, present}: Change, context: WriteContext): ResultAsync<Guest, Failure> {
+  return readAgain(id, context).andThen(({guest, origin}) =>
+    origin?.createdMs === present?.origin?.createdMs
+      ? ok(guest)
+      : fail('digest-changed', 'someone else has replaced it'),
   )
 }
 
 /** Ends a replacement whose old guest is still there. If that fails, the record stays for the next run. */
-async function putBack(change: Change, record: ReplacementRecord, context: WriteContext): Promise<void> {
+async function putBack(change: Change, record: ReplacementRecord, file: StateFile<unknown>, context: WriteContext) {
   if (change.present?.origin?.createdMs !== record.replaces || context.wait.signal?.aborted === true) return
 
   const old = await requireOld(change, context)
   if (old.isErr() || old.value.lock !== undefined) return
 
-  const attached = await attach(old.value, record, context).andThen(
-    () => context.replacements?.remove(record.vmid) ?? ok(),
-  )
-  if (attached.isErr()) {
-    context.wait.onWarning?.(`${guestLabel(old.value)} may be out of HA and replication: ${attached.error.message}`)
-  }
+  const attached = await attach(old.value, record, context).andThen(() => file.remove())
+  if (attached.isErr()) context.wait.onWarning?.(`${guestLabel(old.value)} may be out of HA or replication`)
 }
 
-/** Runs a step for a new guest if it has our mark for a record. Any other guest gets nothing. */
-function withRecord(
-  id: string,
-  {desired}: Change,
-  context: WriteContext,
-  step: (
-    guest: Guest,
-    record: ReplacementRecord,
-    createdMs: number,
-  ) => ResultAsync<void, Failure> | Result<void, Failure>,
-): ResultAsync<void, Failure> {
-  const reader = context.reader.fresh()
-  return safeTry(async function* () {
-    if (desired.replaces === undefined) return ok()
+/**
+ * Gives a new guest what was recorded for it. A guest without our mark gets nothing.
+ * @param moment the firewall and the grants come before its first start, and only once, because its file may change
+ * them. HA comes last, because it would start the guest before that has its settings
+ */
+export function handOver(moment: 'first' | 'last', id: string, {desired}: Change, context: WriteContext) {
+  return safeTry<void, Failure>(async function* () {
+    if (desired.replaces === undefined || context.replacements === undefined) return ok()
 
-    const {config, guest} = yield* readState(reader, yield* requireGuest(reader, id))
-    const origin = readOrigin(config['description'], guest.vmid)
-    const record = (yield* replacementsOf(context)).find(({vmid}) => vmid === guest.vmid)
-    const isOurs = origin !== undefined && record !== undefined && isSuccessor({origin}, record)
-    return isOurs ? step(guest, record, origin.createdMs) : ok()
+    const {config, guest, origin} = yield* readAgain(id, context)
+    const file = context.replacements.of(guest.vmid)
+    const record = yield* file.read()
+    if (record === undefined || !isSuccessor(origin, record)) return ok()
+
+    if (moment === 'first') {
+      if (record.givenTo !== origin?.createdMs) yield* restoreAccess(record, context)
+      return file.write({...record, givenTo: origin?.createdMs})
+    }
+
+    // The next guest of a group keeps running until this one is up. With user data, the creation has already waited.
+    const isMember = Number(desired.document['count']) > 1 && desired.userData === undefined
+    if (isMember && guest.status === 'running' && hasAgent(config) && cloudInitDrive(config) !== undefined) {
+      yield* awaitCloudInit(guest, context)
+    }
+
+    yield* attach(guest, record, context)
+    return file.remove()
   })
 }
 
-/** Gives a successor the firewall and the grants before its first start, and only once, because its file may change them. */
-export function prepareSuccessor(id: string, change: Change, context: WriteContext): ResultAsync<void, Failure> {
-  return withRecord(id, change, context, (_guest, record, givenTo) =>
-    record.givenTo === givenTo
-      ? ok()
-      : restoreAccess(record, context).andThen(() => context.replacements?.save({...record, givenTo}) ?? ok()),
-  )
-}
-
-/** Ends a replacement. HA comes last, because it would start the guest before that has its settings. */
-export function completeSuccessor(id: string, change: Change, context: WriteContext): ResultAsync<void, Failure> {
-  return withRecord(id, change, context, (guest, record) =>
-    awaitCloudInit(guest, change, context)
-      .andThen(() => attach(guest, record, context))
-      .andThen(() => context.replacements?.remove(record.vmid) ?? ok()),
-  )
-}
-
-/** Keeps the next guest of a group running until this one is up. With user data, the creation has already waited. */
-function awaitCloudInit(guest: Guest, {desired}: Change, {reader, wait}: WriteContext): ResultAsync<unknown, Failure> {
-  return safeTry<unknown, Failure>(async function* () {
-    const isMember = Number(desired.document['count']) > 1
-    if (!isMember || desired.userData !== undefined || guest.status !== 'running') return ok()
-
-    const {config} = yield* readState(reader.fresh(), guest)
-    if (!hasAgent(config) || cloudInitDrive(config) === undefined) return ok()
-
-    const request = {conditions: [{kind: 'cloud-init', text: 'cloud-init'} as const], any: false, startedByUs: true}
-    const waited = await reader.pve.service(WaitService).wait(guest, request, wait)
-    if (waited.isOk() || !(waited.error.kind === 'permission' || isAgentRestricted(waited.error))) return waited
-
-    wait.onWarning?.(`cannot wait for cloud-init in ${guestLabel(guest)}: ${waited.error.message}`)
-    return ok()
+function awaitCloudInit(guest: Guest, {reader, wait}: WriteContext): ResultAsync<unknown, Failure> {
+  const request = {conditions: [{kind: 'cloud-init', text: 'cloud-init'} as const], any: false, startedByUs: true}
+  const waited = reader.pve.service(WaitService).wait(guest, request, wait)
+  return waited.orElse((failed) => {
+    if (failed.kind !== 'permission' && !isAgentRestricted(failed)) return err(failed)
+    return ok(wait.onWarning?.(`cannot wait for cloud-init in ${guestLabel(guest)}: ${failed.message}`))
   })
 }

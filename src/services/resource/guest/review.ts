@@ -6,14 +6,12 @@ import {
   inPlaceOf,
   isNamedBy,
   isRecordOf,
+  isSuccessor,
   placeOf,
-  type GuestPlace,
-  type ReplacementRecord,
 } from '../../../domain/resource/guest/replacement.js'
-import type {Change, Resource} from '../../../domain/resource/resource.js'
+import type {Resource} from '../../../domain/resource/resource.js'
 import type {Comparison, PlanContext} from '../kind.js'
 import {lineageOf, type Lineage} from './made-from.js'
-import {replacementsOf} from './records.js'
 
 /** Notes what a guest was made from, and decides whether it is replaced, or continues a replacement. */
 export function reviewGuest(comparison: Comparison, context: PlanContext): ResultAsync<Comparison, Failure> {
@@ -21,7 +19,7 @@ export function reviewGuest(comparison: Comparison, context: PlanContext): Resul
   return safeTry<Comparison, Failure>(async function* () {
     if (desired.isAbsent || context.undoOf !== undefined) return ok(comparison)
 
-    const record = (yield* replacementsOf(context)).find((other) => isRecordOf(other, desired))
+    const record = (yield* context.replacements?.list() ?? ok([])).find((other) => isRecordOf(other, desired))
     const isNamed = context.replace?.some((name) => isNamedBy(desired, name)) === true
     if (present === undefined) {
       if (record === undefined || change === undefined) {
@@ -29,22 +27,25 @@ export function reviewGuest(comparison: Comparison, context: PlanContext): Resul
       }
 
       const notes = [`takes the place of guest ${record.vmid}, which an earlier replacement has deleted`]
-      return ok({...comparison, notes, change: creationOf(placed(change, record))})
+      return ok({...comparison, notes, change: creationOf(inPlaceOf(change, record))})
     }
 
     const lineage = hasSource(desired.document) ? await lineageOf(desired, present, context) : undefined
     const reviewed = {...comparison, outdated: lineage?.outdated ?? [], notes: lineage?.notes ?? []}
-    const successorOf = record !== undefined && isSuccessor(present, record) ? record : undefined
+    const successorOf = record !== undefined && isSuccessor(present.origin, record) ? record : undefined
     const isInterrupted = record !== undefined && successorOf === undefined
     if (isNamed && (context.force === true || isInterrupted || !isUpToDate(comparison, present, lineage))) {
       const {id, kind, settings} = present
       const replacement = {kind, id, desired, present, settings, keys: [], ...change, secrets: desired.secrets}
-      return ok({...reviewed, change: placed({...replacement, action: 'replace'}, successorOf ?? placeOf(present))})
+      return ok({...reviewed, change: inPlaceOf({...replacement, action: 'replace'}, successorOf ?? placeOf(present))})
     }
 
-    if (change !== undefined && successorOf !== undefined) return ok({...reviewed, change: placed(change, successorOf)})
+    if (change !== undefined && successorOf !== undefined) {
+      return ok({...reviewed, change: inPlaceOf(change, successorOf)})
+    }
+
     if (isInterrupted) {
-      const file = context.replacements?.fileOf(record.vmid)
+      const file = context.replacements?.of(record.vmid).path
       return ok({
         ...reviewed,
         notes: [...reviewed.notes, `may lack what an unfinished replacement has recorded in ${file}`],
@@ -54,15 +55,6 @@ export function reviewGuest(comparison: Comparison, context: PlanContext): Resul
     const isSkipped = isNamed && comparison.unfinished === undefined
     return ok(isSkipped ? {...reviewed, isSkipped, notes: ['is not replaced, because it matches its file']} : reviewed)
   })
-}
-
-/** True if the guest has our mark for this record, and has yet to get the recorded things. */
-export function isSuccessor({origin}: Pick<Resource, 'origin'>, {replaces}: ReplacementRecord): boolean {
-  return origin?.replaces === replaces && origin.unfinished !== undefined
-}
-
-function placed(change: Change, place: GuestPlace): Change {
-  return {...change, desired: inPlaceOf(change.desired, place)}
 }
 
 /** True if a new guest would be no different, or if an unfinished one only has to be finished. */

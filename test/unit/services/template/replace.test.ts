@@ -88,7 +88,8 @@ async function replace({
       {deadline: 9},
     )
   const end = done.match(
-    ({deleted, warnings}) => `${deleted ? 'deleted' : 'kept'}${warnings.length > 0 ? ' with a warning' : ''}`,
+    ({previous: {deleted}, warnings = []}) =>
+      `${deleted ? 'deleted' : 'kept'}${warnings.length > 0 ? ' with a warning' : ''}`,
     ({kind}) => kind,
   )
   return `${end}: ${now.get(old.vmid)}, ${now.get(made.vmid)}`

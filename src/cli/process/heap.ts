@@ -13,6 +13,8 @@ export function limitHeapGrowth(fromBytes = LARGE_HEAP_BYTES): void {
   try {
     // Checks and file lists create many short-lived objects, for which Node.js would reserve another 40 MiB.
     setFlagsFromString('--semi-space-growth-factor=1')
+    // Otherwise the buffers of a stream cause a full collection every 32 MB, which is a fifth of an archive's CPU time.
+    setFlagsFromString('--external-memory-accounted-in-global-limit')
     const observer = new PerformanceObserver(() => {
       if (getHeapStatistics().used_heap_size < fromBytes) return
 

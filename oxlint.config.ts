@@ -355,12 +355,12 @@ const overrides: OxlintOverride[] = [
     ['autopilot/notifications/records.ts'],
   ),
   {
-    // Both audit the backups, so they must know what the autopilot's config file waives.
+    // These must know which services the autopilot's config file has, and what it waives.
     ...importsOf('commands', {
       ...LAYERS.commands,
       imports: ['commands', 'autopilot/cli/audit-waivers.ts', ...LAYERS.commands.imports],
     }),
-    files: ['src/commands/doctor.ts', 'src/commands/proxmox/backup/audit.ts'],
+    files: ['src/commands/doctor.ts', 'src/commands/proxmox/backup/{audit,run}.ts'],
   },
   importsOf('commands/simulator', {
     imports: ['commands', 'simulator', ...LAYERS.commands.imports],

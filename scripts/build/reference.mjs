@@ -35,7 +35,7 @@ export const VARIABLES = [
     'HOMELAB_FORWARDED_TZ',
     "Set by homelab in a deployed autopilot's container: TZ changes only the printed times, and not the schedules.",
   ],
-  ['HOMELAB_STEP_DELAY_MS', 'Milliseconds after which a command without a terminal prints its steps. Default: 5000.'],
+  ['HOMELAB_STEP_DELAY_MS', 'Milliseconds for which a command without a terminal omits its progress. Default: 0.'],
 ]
 export const FILES = [
   ['~/.config/homelab/config.yaml', 'Your contexts, defaults for new guests and machine classes.'],

@@ -9,6 +9,7 @@ import type {TaskReport} from '../domain/task/task.js'
 import {homelab, prose, type Prose} from '../domain/text/advice.js'
 import type {Connection} from '../proxmox/connection.js'
 import type {Pve} from '../repositories/pve.js'
+import type {WorkLog} from '../repositories/work-log.js'
 import type {WaitOptions} from '../services/operation/wait-options.js'
 import type {ContextPart} from './all-contexts/command.js'
 import type {Output} from './all-contexts/merge.js'
@@ -41,18 +42,24 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   readonly interruption = new Interruption()
   /** Adapts the suggested commands in everything that this class prints. */
   hints = new Hints(this.runtime.platform, typedContext(this.argv))
+  /** What the server has done for each change of this command. */
+  readonly workLogs: WorkLog[] = []
   /** The history record that this command reverts. */
   protected undoOf: number | undefined
   /** False if the command changes only temporary resources, which `history` and `undo` should not know. */
   protected readonly isRecorded: boolean = true
   /** True if the command logs its work itself, and so needs no line for each step. */
   protected readonly hasOwnLog: boolean = false
+  /** True if a log gets each step, because the steps move or stop the guests of a whole node or storage. */
+  protected readonly logsSteps: boolean = false
   /** Set if the command only reads. `details` accepts `--json a,b`, and `--all-contexts` merges the rows of a `list`. */
   protected readonly queryKind: QueryKind | undefined = undefined
   /** The list that the login must see completely before `--if-exists` accepts that a target is absent. */
   protected readonly filteredList: FilteredList | undefined = undefined
   /** Set if a signal is the normal way to end the command. `run()` must then end the process in time by itself. */
   protected readonly endsOnSignal: boolean = false
+  /** The type of the guests that the command selects; undefined for both VMs and containers, as in `proxmox guest`. */
+  protected readonly selectedType: GuestType | undefined = this.commandWords[1] === 'guest' ? undefined : this.guestType
   readonly #parser: CommandParser = new CommandParser(this, this.ctor, {
     parse: (input, argv) => super.parse(input, argv),
     queryKind: () => this.queryKind,
@@ -93,6 +100,11 @@ export abstract class BaseCommand<R extends object = object> extends Command {
       : {...this.#parser.flags, 'no-input': true, quiet: true}
   }
 
+  /** True if the command only reads. */
+  get isQuery(): boolean {
+    return this.queryKind !== undefined
+  }
+
   /** The fields that `--json a,b` selects. Available after `parse`. */
   protected get jsonFields(): readonly string[] | undefined {
     return this.#parser.jsonFields
@@ -119,7 +131,11 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   }
 
   get progress(): Progress {
-    const progress = createProgress(this.runtime, {...this.globals, hasOwnLog: this.hasOwnLog})
+    const progress = createProgress(this.runtime, {
+      ...this.globals,
+      hasOwnLog: this.hasOwnLog,
+      logsSteps: this.logsSteps,
+    })
     Object.defineProperty(this, 'progress', {value: progress})
     this.onClose(() => progress.stop())
     return progress
@@ -249,7 +265,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   }
 
   /** Prints a line immediately, for streaming output; only in the format `table`. */
-  protected line(text: Prose): void {
+  line(text: Prose): void {
     if (this.format === 'table') this.runtime.stdout.write(`${wrapProse(this.hints.adapt(text), undefined)}\n`)
   }
 
@@ -349,7 +365,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     if (error instanceof Errors.ExitError) throw error
     if (this.interruption.stopped === 'stdout-closed') return
 
-    const failed = await this.withGrant(await this.#failureFor(error))
+    const failed = await this.withGrant(await this.improveHint(await this.#failureFor(error)))
     await this.#printer.printFailure(failed, error)
     this.runtime.setExitCode(failureExitCode(failed))
   }
@@ -361,6 +377,11 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     const parsed = await this.#parser.parse(options ?? (this.ctor as Interfaces.Input<F, B, A>), argv ?? this.argv)
     this.#startedMs = this.runtime.now()
     return parsed
+  }
+
+  /** Improves the hint of the failure that ends the command. */
+  protected async improveHint(failed: Failure): Promise<Failure> {
+    return failed
   }
 
   /** Questions for the user, in addition to missing required arguments and flags. They are asked only on a terminal. */

@@ -92,6 +92,8 @@ export interface ChangeText<P extends object, D extends TaskResult, T = unknown>
   check?(preview: P, target: T): Prose
   /** Shown while the change is made: `download debian-13.iso`. */
   readonly progress?: string
+  /** A log gets this line when the work on one of several targets begins, and the result as soon as it ends. */
+  begun?(target: T): string
   /** Question before the change is made: `Delete this file?`, or a function that asks. */
   readonly question?: string | ((planned: readonly PlannedTarget<T, P, D>[]) => Promise<void>)
   /** The name that the user has to type to confirm; absent for yes or no. */
@@ -147,6 +149,10 @@ class Change<T, P extends object, D extends TaskResult> {
   readonly #planned = new Map<T, PlannedTarget<T, P, D>>()
   readonly #results = new Map<T, TargetResult<D>>()
   private readonly seconds = new Map<D, number>()
+  /** The results that are on stdout already. */
+  private readonly printed = new Set<D>()
+  /** The warnings that were printed, by their text. */
+  private readonly warned = new Map<string, Promise<void>>()
 
   constructor(
     private readonly command: BaseCommand,
@@ -223,7 +229,9 @@ class Change<T, P extends object, D extends TaskResult> {
   }
 
   private async warn(plan: Result<Plan<P, D>, Failure>): Promise<void> {
-    if (plan.isOk()) for (const warning of plan.value.warnings) await this.command.warning(warning)
+    for (const warning of plan.isOk() ? plan.value.warnings : []) {
+      await this.warned.getOrInsertComputed(String(warning), () => this.command.warning(warning))
+    }
   }
 
   private async ask(planned: readonly PlannedTarget<T, P, D>[]): Promise<void> {
@@ -274,18 +282,36 @@ class Change<T, P extends object, D extends TaskResult> {
     const known = this.#planned.get(target)?.plan
     const plan = known ?? (await this.plan(target))
     if (known === undefined) await this.warn(plan)
-    return plan
-      .asyncAndThen((value) => this.apply(value, target))
-      .andTee((done) => this.seconds.set(done, this.command.elapsedSeconds))
+
+    const {change, command, flags, text} = this
+    const isWork = plan.isOk() && plan.value.changes && flags.wait !== false
+    const begun = isWork && change.several && command.progress.isLog ? text.begun?.(target) : undefined
+    if (begun !== undefined) command.note(begun)
+
+    const result = await plan.asyncAndThen((value) => this.apply(value, target))
+    if (result.isOk()) this.seconds.set(result.value, command.elapsedSeconds)
+    if (begun !== undefined) this.logEnd(result, target)
+    return result
+  }
+
+  /** A result in text is printed only here, so that a log with both streams has it once. */
+  private logEnd(result: Result<D, Failure>, target: T): void {
+    const {change, command} = this
+    if (result.isErr()) return command.note(`${change.nameOf(target)}: failed`)
+    if (command.format !== 'table') return command.note(this.doneText(result.value))
+
+    command.line(this.doneText(result.value))
+    this.printed.add(result.value)
   }
 
   private apply(plan: Plan<P, D>, target: T): ResultAsync<D, Failure> {
     const {command, flags, text} = this
-    return withWorkLog((log) =>
-      plan
+    return withWorkLog((log) => {
+      command.workLogs.push(log)
+      return plan
         .apply(applyOptions(command, flags))
-        .mapErr((failed) => withWorkDone(failed, log, text.check?.(plan.preview, target))),
-    )
+        .mapErr((failed) => withWorkDone(failed, log, text.check?.(plan.preview, target)))
+    })
   }
 
   private doneText(done: D): Prose {
@@ -391,7 +417,8 @@ class Change<T, P extends object, D extends TaskResult> {
       command.checkWarnings(flags, taskReports(done), document)
     }
 
-    const lines = results.map((result) => (result.ok ? this.doneText(result.value) : failedText(result)))
+    const unprinted = results.filter((result) => !result.ok || !this.printed.has(result.value))
+    const lines = unprinted.map((result) => (result.ok ? this.doneText(result.value) : failedText(result)))
     const summary = text.summary?.(document, detached.length)
     const view = {
       text: requested === 0 ? '' : this.output(compact([...lines, summary]), done),

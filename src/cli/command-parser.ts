@@ -2,7 +2,7 @@ import type {Command, Interfaces} from '@oclif/core'
 import type {Result} from 'neverthrow'
 import type {AppEnvironment} from '../config/locations.js'
 import type {failure, Failure} from '../domain/failure.js'
-import {homelab} from '../domain/text/advice.js'
+import {homelab, prose} from '../domain/text/advice.js'
 import {redactVariables} from '../domain/text/redact.js'
 import type {Typed} from './ask-missing.js'
 import {CommandError} from './command-error.js'
@@ -204,18 +204,33 @@ export class CommandParser {
   /** Returns the failure for an error that ended the command. Those of oclif's parser become usage failures. */
   async failureFor(error: unknown): Promise<Failure> {
     const cause = error instanceof CommandError ? error.failure : await this.usageFailure(error)
-    return withSeparatorHint(cause, this.commandId, this.command.argv, this.command.runtime.platform)
+    return withSeparatorHint(
+      this.withGuestHint(cause),
+      this.commandId,
+      this.command.argv,
+      this.command.runtime.platform,
+    )
+  }
+
+  /** If `vm start` was given a container, names the command for both types. It may change things, so it has no arguments. */
+  private withGuestHint(failed: Failure): Failure {
+    const words = this.command.commandWords.slice(2)
+    const hasTwin = this.command.config.findCommand(['proxmox', 'guest', ...words].join(':')) !== undefined
+    if (failed.details?.reason !== 'other-guest-type' || !hasTwin) return failed
+    return {...failed, hint: prose`For both VMs and containers, use: ${homelab`proxmox guest ${words}`}`}
   }
 
   private async usageFailure(error: unknown): Promise<Failure> {
     const {failureFromError} = await import('./usage-errors.js')
     const {helpMatchesHint} = await import('./help-matches.js')
     const {commonFlags} = await import('./common-flags.js')
+    const {flagWithValue} = await import('./flag-value-search.js')
     const flags = Object.entries(this.definition.flags ?? {}).map(([name, flag]) => ({...flag, name}))
     const common = commonFlags(this.commandId, flags as Command.Flag.Any[])
     return failureFromError(error, {
       ...this.commandLine(),
       valueFlags: common.filter(({hidden, type}) => type === 'option' && !hidden).map(({name}) => name),
+      searchValues: (typed) => flagWithValue(typed, this.definition, this.commandLine().flags),
       searchHelp: (query) => helpMatchesHint(this.command.config, query),
     })
   }

@@ -10,6 +10,8 @@ export interface HelpQuery {
   readonly unknown: string
   /** The words after an unknown command. They can be verbs or names, so they only affect the order. */
   readonly following?: readonly string[]
+  /** True if the typed command can do it in another way. Other commands then count only if they change settings. */
+  readonly isAnswered?: boolean
 }
 
 export interface HelpMatch {
@@ -32,7 +34,7 @@ const QUALIFIERS = new Set(stemsOf('dont exclude keep max min never no non not p
 const SETTING_WORDS = new Set('change config configure get set setting settings show'.split(' '))
 
 const pathOf = ({id}: IndexedCommand): string[] => id.replace(/^proxmox:/, '').split(':')
-const isGuest = (noun = ''): boolean => noun === 'vm' || noun === 'lxc'
+const isGuest = (noun = ''): boolean => ['guest', 'lxc', 'vm'].includes(noun)
 const isReadOnly = (verb = ''): boolean => READ_ONLY_COMMANDS.has(verb)
 /** `pve1` and `local:iso/debian.iso` are names, which say nothing about the command. */
 const isProperName = (word: string): boolean => !word.startsWith('-') && /[\d./:@]/.test(word)
@@ -184,6 +186,7 @@ function relevance(candidate: Candidate, query: HelpQuery): number {
     return isCommand || (isPartial && weight < WEIGHT.partOfName) ? 0 : NEARNESS.sameCommand
   }
 
+  if (query.isAnswered === true && path.at(-1) !== 'set') return 0
   // Arguments and generic flags such as `--parallel` say nothing about another command.
   if (!isCommand && (!entry.part.startsWith('--') || entry.inSummary.length === 0)) return 0
 
@@ -223,6 +226,7 @@ function nearnessOf({command, entry, own, weight}: Candidate, known: readonly st
     return topic.every((word, index) => path[index] === word) ? NEARNESS.sameTopic : NEARNESS.sameNoun
   }
 
+  if (noun === 'guest' && isGuest(path[0])) return NEARNESS.sameNoun
   if (path[0] === 'simulator' || (isGuest(noun) && isGuest(path[0]))) return 0
   if (noun === undefined) return NEARNESS.elsewhere
   if (weight < WEIGHT.summary || noun === 'autopilot' || (isFlag && path[0] === 'autopilot')) return 0
@@ -253,7 +257,7 @@ function best(scored: readonly Scored[], {known}: HelpQuery): HelpMatch[] {
     if (matches.size === MAX_MATCHES || score * MAX_SCORE_RATIO < (sorted[0]?.score ?? 0)) break
 
     const name = pathOf(command).join(' ')
-    const key = name === known.join(' ') ? `${name} ${entry.part}` : name.replace(/^lxc /, 'vm ')
+    const key = name === known.join(' ') ? `${name} ${entry.part}` : name.replace(/^(guest|lxc) /, 'vm ')
     if (!matches.has(key)) matches.set(key, {command, entry})
   }
 

@@ -4,6 +4,7 @@ export const PROGRAM_SUMMARY = 'Manage Proxmox VE, and back up, update and monit
 /** The commands that `homelab --help` suggests, by heading. Each row is a task and its command, without the program name. */
 export const FIRST_STEPS = {
   'EVERYDAY COMMANDS': [
+    ['List VMs and containers', 'guest list'],
     ['Create a VM', 'vm create web ubuntu-22.04'],
     ['Create a container', 'lxc create cache debian-12'],
     ['Back up a guest', 'backup run web'],
@@ -54,7 +55,7 @@ export const TOPIC_GROUPS = new Map<string, Readonly<Record<string, readonly str
   [
     'proxmox',
     {
-      'EVERYDAY COMMANDS': ['vm', 'lxc', 'snapshot', 'backup', 'cluster', 'node', 'task'],
+      'EVERYDAY COMMANDS': ['guest', 'vm', 'lxc', 'snapshot', 'backup', 'cluster', 'node', 'task'],
       'STORAGE, TEMPLATES AND BACKUP JOBS': ['storage', 'template', 'iso', 'image', 'snippet', 'job'],
       'CONFIGURATION AS FILES': ['export', 'diff', 'apply', 'destroy', 'history', 'undo'],
       NETWORKING: ['network', 'firewall', 'sdn'],
@@ -88,6 +89,7 @@ export const TOPICS: ReadonlyMap<string, string> = new Map(
     'proxmox firewall options': 'Show and change firewall options.',
     'proxmox firewall rule': 'Manage firewall rules.',
     'proxmox group': 'Manage user groups.',
+    'proxmox guest': 'List, start and stop VMs and containers alike.',
     'proxmox ha': 'Manage high availability (HA) for guests.',
     'proxmox ha rule': 'Manage HA rules, which control where guests run.',
     'proxmox image': 'Manage disk images, such as cloud images for VMs.',

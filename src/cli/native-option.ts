@@ -1,5 +1,5 @@
 import {isChangeableDiskOption} from '../domain/device/disk-spec.js'
-import {configKind, isSecretKey} from '../domain/guest-config/keys.js'
+import {configKind, FEATURE_SWITCHES, isSecretKey} from '../domain/guest-config/keys.js'
 import {STORAGE_TYPES, storageTypeOf} from '../domain/storage/types.js'
 import {homelab, prose, type Prose} from '../domain/text/advice.js'
 
@@ -31,6 +31,10 @@ function usageOf(key: string, command: readonly string[]): readonly string[] | u
   const type = noun === 'vm' ? 'qemu' : 'lxc'
   if (/^disk (add|set)$/.test(verb)) {
     return isChangeableDiskOption(type, key) ? ['proxmox', noun, 'disk', 'set', 'NAME', 'DISK', pair] : undefined
+  }
+
+  if (type === 'lxc' && FEATURE_SWITCHES.includes(key) && /^(clone|config set|set)$/.test(verb)) {
+    return ['proxmox', noun, 'set', 'NAME', `features=${key}=1`]
   }
 
   // Proxmox VE's `autostart` is about crashes, and has no effect. People who type it mean `--on-boot`.

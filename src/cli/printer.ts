@@ -4,6 +4,7 @@ import {defined} from '../domain/defined.js'
 import type {Failure} from '../domain/failure.js'
 import type {Prose} from '../domain/text/advice.js'
 import {redact} from '../domain/text/redact.js'
+import type {WorkLog} from '../repositories/work-log.js'
 import type {Output} from './all-contexts/merge.js'
 import type {CommandParser} from './command-parser.js'
 import type {GlobalFlags} from './global-flags.js'
@@ -16,17 +17,21 @@ import {terminalWidth} from './output/wrap.js'
 import {isOutputMerged, wantsColor, type Runtime} from './process/runtime.js'
 import type {CommandSession} from './session.js'
 import type {Progress} from './terminal/progress.js'
+import {filterFailedAfterChange} from './work-done.js'
 
 /** The members of `BaseCommand` that this file uses. Importing the class would create a cycle. */
 interface Host {
   readonly argv: string[]
+  readonly commandWords: readonly string[]
+  readonly isQuery: boolean
+  readonly workLogs: readonly WorkLog[]
   readonly format: OutputFormat
   readonly globals: GlobalFlags
   readonly hints: Hints
   readonly progress: Progress
   readonly runtime: Runtime
   readonly signal: AbortSignal
-  unwrap<T>(result: PromiseLike<Result<T, Failure>>): Promise<T>
+  unwrap<T>(result: Result<T, Failure>): T
   note(text: Prose): void
   remark(text: Prose): void
   printError(failed: Failure, withDocument?: boolean): Promise<void>
@@ -53,12 +58,13 @@ export class Printer {
 
     await this.printWarnings()
     if (this.resultErrors.length > 0 && (this.command.format !== 'table' || !isOutputMerged(this.command.runtime))) {
-      for (const failed of this.resultErrors) await this.command.printError(failed)
+      for (const failed of withEachHintOnce(this.resultErrors)) await this.command.printError(failed)
     }
 
     const {stdout} = this.command.runtime
     const {value, view} = this.buildOutput(result)
-    const output = await this.command.unwrap(render(value, view, this.renderOptions()))
+    const rendered = await render(value, view, this.renderOptions())
+    const output = this.command.unwrap(rendered.mapErr((failed) => this.explainOutputFailure(failed, result)))
     if (output !== '') stdout.write(output)
 
     const rows = (this.view.rows ?? result) as unknown
@@ -68,6 +74,18 @@ export class Printer {
 
     const {flags} = this.parser
     if (flags?.['dry-run'] && !flags['print-native']) this.command.remark('dry run: nothing was changed')
+  }
+
+  /** Exit code 2 would tell a script that nothing was changed. */
+  private explainOutputFailure(failed: Failure, result: object): Failure {
+    const {commandWords, isQuery, workLogs} = this.command
+    const {flags} = this.parser
+    if (flags?.jq === undefined || failed.kind !== 'usage' || isQuery || flags['dry-run']) return failed
+
+    // Changes on this machine send no request, but their commands have a preview or say so in their result.
+    const changed = 'changed' in result ? result.changed : undefined
+    const hasChanged = changed ?? (this.session.hasWritten || 'dry-run' in (this.definition.flags ?? {}))
+    return hasChanged === false ? failed : filterFailedAfterChange(commandWords, workLogs)
   }
 
   buildOutput(result: object): Output {
@@ -98,7 +116,8 @@ export class Printer {
   }
 
   private async printWarnings(): Promise<void> {
-    for (const text of this.warnings.splice(0)) await this.warn(text)
+    const distinct = new Map(this.warnings.splice(0).map((text) => [String(text), text]))
+    for (const text of distinct.values()) await this.warn(text)
   }
 
   async warn(warning: Prose): Promise<void> {
@@ -130,4 +149,13 @@ export class Printer {
     const trace = redact(`${error.stack ?? error.message}${causes}`, assignments)
     this.command.runtime.stderr.write(`${printableLines(trace)}\n`)
   }
+}
+
+/** Leaves a hint that several failures share only with the last of them. */
+function withEachHintOnce(failures: readonly Failure[]): Failure[] {
+  const lastWith = new Map(failures.map((failed) => [String(failed.hint), failed]))
+  return failures.map((failed) => {
+    const {hint, ...rest} = failed
+    return lastWith.get(String(hint)) === failed ? failed : rest
+  })
 }

@@ -6,6 +6,7 @@ import {takesValue} from './flag-values.js'
 
 /** The commands that run a command in a guest. This is a table because it is needed before a command is loaded. */
 const REMOTE_COMMANDS = dictionary<'exec' | 'ssh'>({
+  'proxmox:guest:ssh': 'ssh',
   'proxmox:lxc:exec': 'exec',
   'proxmox:lxc:ssh': 'ssh',
   'proxmox:vm:exec': 'exec',

@@ -52,6 +52,8 @@ interface Hooks extends Required<Pick<typeof externalNetwork, 'jumpProbe'>> {
 export class CommandSession {
   /** Set if the command runs for one of all contexts. */
   part: ContextPart | undefined
+  /** True once a request that may change something has been sent. */
+  hasWritten = false
   #recording: Promise<Recording> | undefined
   #settings: ResultAsync<ContextSettings, Failure> | undefined
   #connection: Promise<Connection> | undefined
@@ -75,8 +77,13 @@ export class CommandSession {
 
   async connection(): Promise<Connection> {
     const context = await this.command.settings()
-    const aroundWrite: AroundWrite = async (request, send) =>
-      !this.hooks.isRecorded() || ACTIONS.test(request.path) ? send() : (await this.recording()).around(request, send)
+    const aroundWrite: AroundWrite = async (request, send) => {
+      this.hasWritten = true
+      return !this.hooks.isRecorded() || ACTIONS.test(request.path)
+        ? send()
+        : (await this.recording()).around(request, send)
+    }
+
     this.#connection ??= this.command.unwrap(this.tryConnection(context, aroundWrite))
     return this.#connection
   }

@@ -21,6 +21,8 @@ export interface UsageContext {
   readonly args: readonly string[]
   /** The words typed after the command. */
   readonly argv: readonly string[]
+  /** Returns the flag that takes an unknown flag's name as its value, with that value. */
+  readonly searchValues?: (typed: string) => string | undefined
   /** Returns a hint with the help's matches for an unknown flag, or undefined if there are none. */
   readonly searchHelp?: (query: HelpQuery) => Prose | undefined
 }
@@ -100,7 +102,9 @@ function foreignFlagHint(flag: string, {argv, command, flags}: UsageContext): Pr
   // Without -x, watch passes its arguments to a shell, which would need a second level of quotes.
   const needsQuotes = shellLine(words) !== words.join(' ')
   const watch = runOn('this-computer')`watch ${needsQuotes ? ['-x'] : []} -n 2 homelab ${words}`
-  const top = / (vm|lxc|ct|node) (list|ls)$/.test(command.join(' ')) ? prose`, or for a live view: ${homelab`top`}` : ''
+  const top = / (guest|vm|lxc|ct|node) (list|ls)$/.test(command.join(' '))
+    ? prose`, or for a live view: ${homelab`top`}`
+    : ''
   return prose`to refresh every 2 seconds: ${watch}${top}`
 }
 
@@ -250,8 +254,11 @@ function unknownFlagHint(flags: readonly string[], line: UsageContext, help: Pro
   }
 
   const known = line.command.filter((word) => word !== 'proxmox')
-  const matches = first.startsWith('--') ? line.searchHelp?.({known, unknown: first}) : undefined
-  return joinProse([matches, native, help], matches === undefined ? '; ' : '\n')
+  const withValue = line.searchValues?.(typed)
+  const isAnswered = withValue !== undefined || isOption
+  const matches = first.startsWith('--') ? line.searchHelp?.({known, unknown: first, isAnswered}) : undefined
+  const hint = joinProse([matches, native, help], matches === undefined ? '; ' : '\n')
+  return withValue === undefined ? hint : prose`did you mean ${withValue}? ${hint}`
 }
 
 function invalidFlagValue(error: Error, line: UsageContext): Failure {

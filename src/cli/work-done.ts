@@ -1,6 +1,9 @@
-import type {Failure} from '../domain/failure.js'
+import {failure, type Failure} from '../domain/failure.js'
 import {homelab, prose, sentences, type Prose} from '../domain/text/advice.js'
+import {shortList} from '../domain/text/lines.js'
 import {isCausedByRead, type WorkLog} from '../repositories/work-log.js'
+
+const MAX_LISTED_STEPS = 20
 
 /**
  * Adds what was done, and how to go on, to a failure that a failed read has caused. The kind stays the same.
@@ -28,4 +31,19 @@ export function withWorkDone(failed: Failure, log: WorkLog, check?: Prose): Fail
     hint: sentences(...hints),
     details: {...failed.details, completed: [...done]},
   }
+}
+
+/**
+ * The failure for a `--jq` filter that failed after the command had made its change. It names the steps, because the
+ * result may hold a secret. So may jq's message, which quotes the values that it cannot process.
+ */
+export function filterFailedAfterChange(commandWords: readonly string[], logs: readonly WorkLog[]): Failure {
+  const done = logs.flatMap((log) => log.done)
+  const facts = [`"${commandWords.join(' ')}" has run, but the --jq filter failed on its result`]
+  if (done.length > 0) facts.push(`Already done: ${shortList(done, MAX_LISTED_STEPS)}`)
+
+  return failure('unexpected', facts.join('. '), {
+    hint: prose`Check the result before you repeat the command. To see its JSON fields: ${homelab`${commandWords} --help`}`,
+    details: {completed: done},
+  })
 }

@@ -1,3 +1,4 @@
+import {ignoreFlag} from '../cli/audit/ignore-flag.js'
 import {TestFiles} from '../cli/backup-test/history.js'
 import {BaseCommand} from '../cli/base-command.js'
 import {recordFileOf} from '../cli/cluster-power/record-file.js'
@@ -33,11 +34,13 @@ export default class Doctor extends BaseCommand<DoctorReport> {
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> --check backups,snapshots',
+    '<%= config.bin %> <%= command.id %> --ignore no-job:tag=lab',
     '<%= config.bin %> <%= command.id %> --jq \'.findings[] | select(.severity == "problem").fix\'',
   ]
   static override flags = {
     check: choicesFlag({choices: CHECK_NAMES, description: 'Run only these cluster checks.'}),
     skip: choicesFlag({choices: CHECK_NAMES, description: 'Skip these cluster checks.'}),
+    ...ignoreFlag,
     timeout: durationFlag({description: 'Timeout for each API request. Default: 8s.'}),
     ...allContextsFlag,
   }
@@ -53,7 +56,7 @@ export default class Doctor extends BaseCommand<DoctorReport> {
     const doctor = new DoctorService(await this.pve(), {
       timeoutMs: flags.timeout ?? TIMEOUT_MS,
       login: login?.kind === 'token' ? login.id : (login?.username ?? ''),
-      auditIgnore,
+      auditIgnore: [...auditIgnore, ...(flags.ignore ?? [])],
       auditWaivers: async (facts) => {
         const {configuredWaivers} = await import('../autopilot/cli/audit-waivers.js')
         return configuredWaivers(this, endpoints, facts)

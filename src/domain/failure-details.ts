@@ -381,6 +381,7 @@ export type FailureReason =
   | 'not-on-storage'
   | 'not-rolled-back'
   | 'not-running'
+  | 'other-guest-type'
   | 'not-simulated'
   | 'not-started'
   | 'not-testable'

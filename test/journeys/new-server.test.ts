@@ -33,7 +33,7 @@ describe('a freshly installed server', function () {
 
   it('gives a shell in two commands', async () => {
     const {stderr} = await shell('homelab proxmox vm create web ubuntu-22.04 --start')
-    expect(stderr).to.contain('building it').and.contain('next: homelab proxmox vm ssh web')
+    expect(stderr).to.contain('building it').and.not.contain('next:')
     expect(server.config('web')['sshkeys']).to.equal(encodeURIComponent(KEY))
     expect((await shell('homelab proxmox vm ssh web --dry-run')).stdout).to.contain('ubuntu')
     expect((await shell('homelab proxmox vm ssh web -- hostname </dev/null')).stdout).to.equal('web\n')

@@ -11,9 +11,12 @@ const READERS = {
   'autopilot/setup/add/service-command.ts': 1,
   'cli/shell/exec-command.ts': 1,
   // Defines the words and the guest type.
-  'cli/base-command.ts': 3,
-  // Looks up remote commands, and names the command in usage errors and prompts.
-  'cli/command-parser.ts': 6,
+  'cli/base-command.ts': 4,
+  // Looks up remote commands, and names the command in usage errors, hints and prompts.
+  'cli/command-parser.ts': 7,
+  // These two name the command whose --jq filter has failed.
+  'cli/printer.ts': 3,
+  'cli/work-done.ts': 3,
   // Names the command in the history, and looks up its privileges.
   'cli/session.ts': 3,
 }

@@ -1,4 +1,4 @@
-/** The one part of the autopilot that the client loads, so that `backup audit` and `doctor` agree with `status`. */
+/** The one part of the autopilot that the client loads, so that its backup commands know the autopilot's config file. */
 
 import type {BaseCommand} from '../../cli/base-command.js'
 import type {AuditFacts} from '../../domain/audit/facts.js'
@@ -16,10 +16,20 @@ export async function configuredWaivers(
   endpoints: readonly string[],
   facts: AuditFacts,
 ): Promise<IgnoreRule[]> {
-  const loaded = await loadAutopilot(environment, {file: undefined, timeZone: 'UTC', signal, onUnapproved() {}})
+  const loaded = await loadQuietly({environment, signal})
   if (loaded.isErr()) return []
 
   const context = await contextWithoutSecrets(environment, loaded.value, undefined)
   const isSameCluster = context.isOk() && context.value.endpoints.some((url) => endpoints.includes(url))
   return isSameCluster ? waiversOf(loaded.value, facts) : []
+}
+
+/** True if the autopilot's config file has a service of this name. */
+export async function hasService(command: Pick<BaseCommand, 'environment' | 'signal'>, name: string): Promise<boolean> {
+  const loaded = await loadQuietly(command)
+  return loaded.isOk() && loaded.value.services.some((service) => service.name === name)
+}
+
+function loadQuietly({environment, signal}: Pick<BaseCommand, 'environment' | 'signal'>) {
+  return loadAutopilot(environment, {file: undefined, timeZone: 'UTC', signal, onUnapproved() {}})
 }

@@ -53,6 +53,7 @@ export async function backUpGuests(
     {...flags, timeout: flags.timeout ?? BACKUP_TIMEOUT_MS},
     {
       planned: ({storage}, guest) => `would back up ${guestLabel(guest)} on ${guest.node} to ${storage}`,
+      begun: (guest) => `back up ${guestLabel(guest)} on ${guest.node}`,
       done: backupText,
       progress: 'backup',
       summary: ({summary: {failed, ok, skipped}}) =>

@@ -7,6 +7,7 @@ import {numberedNets, parseNetSpec, type NetSpec} from '../../domain/device/net-
 import type {FailureDetails} from '../../domain/failure-details.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {taggedImage} from '../../domain/file/oci-reference.js'
+import {FEATURE_SWITCHES} from '../../domain/guest-config/keys.js'
 import {normalBoolean, splitPropertyString} from '../../domain/text/property-string.js'
 import {Secret} from '../../domain/text/secret.js'
 import type {ContainerSource} from '../../services/create/container-source.js'
@@ -187,7 +188,8 @@ function parseFeatures(options: ContainerOptions): Result<Pick<ContainerSetup, '
   for (const {key, value} of (options.features ?? []).flatMap(splitPropertyString)) {
     const feature = (key === undefined ? `${value}=1` : `${key}=${normalBoolean(value)}`).trim()
     const details: FailureDetails = {field: 'feature', value: feature}
-    if (!/^(?:force_rw_sys|fuse|keyctl|mknod|nesting)=[01]$|^mount=[\w; ]+$/.test(feature)) {
+    const isSwitch = FEATURE_SWITCHES.includes(/^(\w+)=[01]$/.exec(feature)?.[1] ?? '')
+    if (!isSwitch && !/^mount=[\w; ]+$/.test(feature)) {
       const hint = 'Use nesting, fuse, keyctl, mknod, force_rw_sys or mount=nfs'
       return fail('usage', `invalid value for --feature: "${feature}"`, {hint, details})
     }

@@ -1,10 +1,12 @@
 import {ok, type Result} from 'neverthrow'
 import {compact} from '../../domain/compact.js'
-import {keyWithUserData} from '../../domain/create/access-defaults.js'
+import {keyWithSetup, keyWithUserData} from '../../domain/create/access-defaults.js'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import {guestNameOrId, guestNoun, commandTopic} from '../../domain/guest.js'
-import {homelab, prose, type Advice} from '../../domain/text/advice.js'
+import {homelab, prose, type Advice, type Prose} from '../../domain/text/advice.js'
+import {naturalOrder} from '../../domain/text/natural-order.js'
+import {shareAdvice} from '../../domain/text/shared-advice.js'
 import {accessTo} from '../../services/create/access.js'
 import {singleGuests} from '../../services/create/batch.js'
 import {planGuests} from '../../services/create/create.js'
@@ -13,7 +15,7 @@ import type {GuestKind, NumberedGuest} from '../../services/create/kind.js'
 import type {CreatedGuest, GuestPreview} from '../../services/create/report.js'
 import type {GuestBatch, GuestCreateRequest} from '../../services/create/request.js'
 import {Inventory} from '../../services/lookup/inventory.js'
-import type {ApplyOptions, Plan} from '../../services/operation/plan.js'
+import type {Plan} from '../../services/operation/plan.js'
 import type {Typed} from '../ask-missing.js'
 import {BaseCommand} from '../base-command.js'
 import {runChanges, applyOptions, plannedTogether, type ChangeOutput} from '../change.js'
@@ -26,8 +28,10 @@ import type {CreationFlags} from './guest-options.js'
 import {newGuestText} from './preview-text.js'
 import type {GuestCreateInput, GuestBatches} from './read.js'
 
-const NO_ADDRESS =
-  'has no guest agent, so "vm ssh" cannot find its DHCP address. To avoid that, use --ip, --user-data, or a template from "template build"'
+function noAddressWarning(names: readonly string[]): string {
+  const [has, address] = names.length === 1 ? ['has', 'its DHCP address'] : ['have', 'their DHCP addresses']
+  return `${names.toSorted(naturalOrder).join(', ')} ${has} no guest agent, so "vm ssh" cannot find ${address}. To avoid that, use --ip, --user-data, or a template from "template build"`
+}
 
 /** The plan for one guest of the command. Only a new one has `guest`. */
 export type NewOrExistingPlan = Plan<ExistingGuest | GuestPreview, CreatedGuest | ExistingGuest> & {
@@ -49,6 +53,8 @@ export abstract class GuestCreateCommand extends BaseCommand {
 
   /** What to suggest once the guest is created, such as `vm ssh`. */
   private nextCommand: Advice | undefined
+  /** The new VMs that cannot report their addresses. */
+  private readonly withoutAddress: string[] = []
 
   /**
    * Asks questions only if the command line has no source for the guest, and no file or class that could provide one.
@@ -105,7 +111,10 @@ export abstract class GuestCreateCommand extends BaseCommand {
       refuseRootOptions: flags.file !== undefined && !flags['allow-root-options'],
       allowDuplicate: flags['allow-duplicate'],
       replace: flags.replace,
-      defaultKey: keyWithUserData(defaultKey, request.firstBoot?.userData),
+      defaultKey: keyWithUserData(
+        keyWithSetup(defaultKey, request.setupScript !== undefined),
+        request.firstBoot?.userData,
+      ),
       detach: !flags.wait,
       finishCommand: this.finishCommand(),
     })
@@ -137,9 +146,7 @@ export abstract class GuestCreateCommand extends BaseCommand {
     {batches, several}: GuestBatches<GuestCreateRequest>,
     flags: CreationFlags,
   ): Promise<GuestCreateOutput> {
-    if (!flags['dry-run'] && !flags['print-native']) {
-      for (const {preview} of plans) this.announce(preview, several)
-    }
+    if (!flags['dry-run'] && !flags['print-native']) this.announce(plans, several)
 
     await this.warnIfNotSpread(plans)
 
@@ -149,11 +156,16 @@ export abstract class GuestCreateCommand extends BaseCommand {
     const result = await runChanges(this, plannedTogether(withAddresses, guestNameOrId, several), flags, {
       progress: `create ${what}`,
       planned: (preview) => this.previewText(preview, plans),
+      begun: ({preview}) =>
+        `${'source' in preview ? 'create' : 'complete'} ${guestNameOrId(preview)} on ${preview.node}`,
       done: createdText,
       ...(flags['allow-duplicate'] && {nameKey: 'vmid'}),
     })
 
-    if (this.nextCommand !== undefined && !several) {
+    if (this.withoutAddress.length > 0) await this.warning(noAddressWarning(this.withoutAddress))
+
+    const {stderr, stdout} = this.runtime
+    if (this.nextCommand !== undefined && !several && this.format === 'table' && stdout.isTTY && stderr.isTTY) {
       await this.printNow(result)
       this.note(prose`next: ${this.nextCommand}`)
     }
@@ -204,13 +216,20 @@ export abstract class GuestCreateCommand extends BaseCommand {
     return {plans: ok([...existingPlans, ...newPlans]), newBatches}
   }
 
-  /** Prints the choices that were made for a guest. */
-  private announce(preview: ExistingGuest | GuestPreview, several: boolean): void {
-    const prefix = several ? `${guestNameOrId(preview)}: ` : ''
-    const [reason, ...storages] = 'placement' in preview ? placementLines(preview.placement) : []
-    if (reason !== undefined) this.detail(prefix + reason)
+  /** Prints the choices that were made for the guests, each once. */
+  private announce(plans: readonly NewOrExistingPlan[], several: boolean): void {
+    const choices: [name: string, text: Prose][] = []
+    for (const {preview} of plans) {
+      const name = guestNameOrId(preview)
+      const [reason, ...storages] = 'placement' in preview ? placementLines(preview.placement) : []
+      if (reason !== undefined) this.detail(several ? `${name}: ${reason}` : reason)
 
-    for (const line of [...storages, ...(preview.notes ?? [])]) this.note(prose`${prefix}${line}`)
+      for (const text of [...storages, ...(preview.notes ?? [])]) choices.push([name, text])
+    }
+
+    for (const {subjects, text} of shareAdvice(choices)) {
+      this.note(subjects.length === plans.length ? text : prose`${subjects.join(', ')}: ${text}`)
+    }
   }
 
   /** Warns if sibling guests all share one node, and other nodes were rejected. */
@@ -230,11 +249,11 @@ export abstract class GuestCreateCommand extends BaseCommand {
     flags: CreationFlags,
   ): NewOrExistingPlan {
     const hasRootKey = 'parameters' in plan.preview && 'ssh-public-keys' in plan.preview.parameters
-    const addAddress = async (guest: CreatedGuest | ExistingGuest, options: ApplyOptions) => {
+    const addAddress = async (guest: CreatedGuest | ExistingGuest) => {
       if (guest.changed && !flags.wait) return guest
 
       const {address, needsAgent, next} = await accessTo(await this.pve(), guest, waitFor, hasRootKey)
-      if (guest.changed && needsAgent) options.onWarning?.(`${guestNameOrId(guest)} ${NO_ADDRESS}`)
+      if (guest.changed && needsAgent) this.withoutAddress.push(guestNameOrId(guest))
       if (guest.changed && next !== undefined) {
         const target = flags['allow-duplicate'] ? guest.vmid : guestNameOrId(guest)
         this.nextCommand ??= homelab`proxmox ${commandTopic(guest.type)} ${next} ${target}`
@@ -243,7 +262,7 @@ export abstract class GuestCreateCommand extends BaseCommand {
       return {...guest, ...defined({address})}
     }
 
-    return {...plan, apply: (options) => plan.apply(options).map((guest) => addAddress(guest, options))}
+    return {...plan, apply: (options) => plan.apply(options).map(addAddress)}
   }
 
   private previewText(preview: ExistingGuest | GuestPreview, plans: readonly NewOrExistingPlan[]): string {

@@ -4,7 +4,7 @@ import type {GuestSource} from '../../services/create/kind.js'
 import type {PlacementReport} from '../../services/create/placement.js'
 import type {CreatedGuest} from '../../services/create/report.js'
 import type {GuestChange} from '../../services/lookup/guests.js'
-import {metConditions} from '../guest/wait-for-flag.js'
+import {startDetails} from '../guest/wait-for-flag.js'
 
 /** The first line says why the node was chosen and others were excluded. Further lines name the chosen storages. */
 export function placementLines(placement: PlacementReport): string[] {
@@ -32,18 +32,17 @@ export function createdText(guest: CreatedGuest | ExistingGuest, seconds: number
   if (!('source' in guest)) {
     if (guest.resumed === true) {
       const running = guest.status === 'running' ? ' and running' : ''
-      return `${guestLabel(guest)} on ${guest.node} was unfinished, and is now complete${running}`
+      return `${guestLabel(guest)} on ${guest.node} was unfinished, and is now complete${running}${startDetails({...guest, conditions: []})}`
     }
 
-    const met = metConditions(guest.conditions ?? [])
-    return `${existingText(guest)}${guest.changed ? ' and was started' : ''}${met === '' ? '' : `; ${met}`}`
+    return `${existingText(guest)}${guest.changed ? ' and was started' : ''}${startDetails(guest)}`
   }
 
   const {node, source, status, upid} = guest
   if (upid !== undefined) return upid
 
   const running = status === 'running' ? ' and started' : ''
-  return `${guestLabel(guest)} on ${node} created ${sourceText(source)}${running} in ${seconds}s`
+  return `${guestLabel(guest)} on ${node} created ${sourceText(source)}${running} in ${seconds}s${startDetails(guest)}`
 }
 
 /** Describes what `--if-not-exists` would do with a guest that exists. */

@@ -103,6 +103,7 @@ export async function changeGuests<Preview extends object, Change extends GuestC
   return runChanges<Guest, Preview, Change>(command, {...change, nameOf: guestNameOrId, about}, flags, {
     planned,
     refused: ({message}, guest) => `would not ${verbInProse(verb)} ${guestLabel(guest)}: ${message}`,
+    begun: (guest) => `${verbInProse(verb)} ${guestLabel(guest)} on ${guest.node}`,
     done,
     row,
     check: (_preview, guest) => check?.(guest) ?? homelab`proxmox ${commandTopic(guest.type)} show ${guest.vmid}`,
@@ -159,8 +160,6 @@ export abstract class GuestActionCommand<
     name: Args.string({description: 'Names or VMIDs of the guests.', required: false}),
   }
 
-  /** The guest type that the command selects; undefined for both VMs and containers. */
-  protected readonly selectedType: GuestType | undefined = this.guestType
   /** The verb for messages, e.g. `stop` in "stop 3 VMs". */
   protected abstract readonly verb: string
   /** Past participle for the results, e.g. `stopped`. */

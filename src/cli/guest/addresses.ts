@@ -20,7 +20,7 @@ const NAMED = 3
 
 /** Adds IP addresses to guests, and prints a note about those whose addresses are not known. */
 export async function withAddresses<G extends Guest>(
-  type: GuestType,
+  type: GuestType | undefined,
   guests: readonly G[],
   {note, pve, signal}: {note: (text: string) => void; pve: Pve; signal: AbortSignal},
 ): Promise<(G & GuestWithAddresses)[]> {
@@ -29,7 +29,7 @@ export async function withAddresses<G extends Guest>(
   return found.guests as (G & GuestWithAddresses)[]
 }
 
-function remark(type: GuestType, unknown: readonly UnknownAddresses[]): string {
+function remark(type: GuestType | undefined, unknown: readonly UnknownAddresses[]): string {
   const named = unknown.map(({guest, why}) => `${guest.name ?? guest.vmid} (${reasonOf(why)})`)
   const noun = `running ${guestNoun(type)}${unknown.length === 1 ? '' : 's'}`
   return `the addresses of ${unknown.length} ${noun} are not known: ${shortList(named, NAMED)}`

@@ -64,13 +64,13 @@ export abstract class GuestDeleteCommand extends GuestActionCommand<DeleteFlags,
     if (first === undefined || isSelection(flags)) {
       // A guest that is being created is not old.
       if (isSelection(flags) && flags['older-than'] === undefined) {
-        await this.unwrap(guests.checkSelection(this.guestType, flags.selector ?? [], waitOptions))
+        await this.unwrap(guests.checkSelection(this.selectedType, flags.selector ?? [], waitOptions))
       }
 
       return super.select(names, flags)
     }
 
-    const find = (name: string) => guests.find(this.guestType, name, waitOptions)
+    const find = (name: string) => guests.find(this.selectedType, name, waitOptions)
     if (names.length === 1) return [await this.unwrap(find(first))]
 
     const remaining = await this.withoutAbsent(names, find)

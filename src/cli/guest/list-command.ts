@@ -11,20 +11,23 @@ import {memoryColumns} from '../output/memory-columns.js'
 
 const listFlags = {...selectorFlag, ...nodeFilterFlag, ...ipsFlag, ...allContextsFlag}
 
-/** `vm list` and `lxc list`. One request, unless IP addresses are requested. */
-export abstract class GuestListCommand extends ListCommand<GuestWithAddresses, FlagValues<typeof listFlags>> {
+export type GuestListFlags = FlagValues<typeof listFlags> & Pick<CommonFlags, 'columns' | 'sort'>
+
+/** `vm list`, `lxc list` and `guest list`. One request, unless IP addresses are needed. */
+export abstract class GuestListCommand extends ListCommand<GuestWithAddresses, GuestListFlags> {
   static override flags = listFlags
 
   protected override readonly ofCluster = true
   protected columns = guestColumns
 
   protected get noun(): string {
-    return `${guestNoun(this.guestType)}s`
+    return `${guestNoun(this.selectedType)}s`
   }
 
-  protected async fetch(flags: FlagValues<typeof listFlags> & Pick<CommonFlags, 'columns' | 'sort'>) {
+  protected async fetch(flags: GuestListFlags) {
     const asked = [...(flags.columns ?? []), flags.sort ?? '']
-    const addressColumn = asked.find((name) => /^(?:ip|addr)/i.test(name))
+    const hasAddress = this.columns.some(({key}) => key === 'address')
+    const addressColumn = asked.find((name) => /^(?:ip|addresses)/i.test(name) || (!hasAddress && /^addr/i.test(name)))
     if (addressColumn !== undefined && !flags.ips) {
       this.fail('usage', `the column "${addressColumn}" needs --ips`, {
         hint: 'Add --ips, which asks each guest for its addresses, and shows them in the column "ip"',
@@ -33,7 +36,7 @@ export abstract class GuestListCommand extends ListCommand<GuestWithAddresses, F
 
     const found = await this.use(GuestService)
     const listed = await found
-      .listAmong(this.guestType, flags.selector, {allowsEmptyPattern: true})
+      .listAmong(this.selectedType, flags.selector, {allowsEmptyPattern: true})
       .andThen(({all, guests}) => {
         this.nameOf = (guest) => guestArgumentFor(guest, all)
         return found.onNode(guests, flags.node)
@@ -43,14 +46,18 @@ export abstract class GuestListCommand extends ListCommand<GuestWithAddresses, F
       if (pools.isErr()) await this.warning(pools.error.message)
     }
 
-    if (!flags.ips || listed.isErr()) return listed
+    return listed.asyncMap((guests) => this.complete(guests, flags))
+  }
 
-    this.columns = [...addressColumns, {key: 'address', default: false}]
+  /** Turns the selected guests into rows. */
+  protected async complete(guests: Guest[], flags: GuestListFlags): Promise<GuestWithAddresses[]> {
+    if (!flags.ips) return guests
+
+    const others = this.columns.filter(({key}) => key !== 'address')
+    this.columns = [...withAddressColumn(others), {key: 'address', default: false}]
     const {withAddresses} = await import('./addresses.js')
     const pve = await this.pve()
-    return listed.asyncMap((guests) =>
-      withAddresses(this.guestType, guests, {note: (text) => this.note(text), pve, signal: this.signal}),
-    )
+    return withAddresses(this.selectedType, guests, {note: (text) => this.note(text), pve, signal: this.signal})
   }
 }
 
@@ -85,6 +92,10 @@ export const guestColumns: readonly Column<Guest>[] = [
 ]
 
 /** The columns with IP addresses, for lists that request them. */
-export const addressColumns: readonly Column<Guest>[] = guestColumns.flatMap((column) =>
-  column.key === 'status' ? [column, {key: 'ipAddresses', header: 'ADDRESSES', format: asList}] : [column],
-)
+export const addressColumns = withAddressColumn(guestColumns)
+
+function withAddressColumn(columns: readonly Column<Guest>[]): readonly Column<Guest>[] {
+  return columns.flatMap((column) =>
+    column.key === 'status' ? [column, {key: 'ipAddresses', header: 'ADDRESSES', format: asList}] : [column],
+  )
+}

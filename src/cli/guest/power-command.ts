@@ -3,10 +3,12 @@ import {defined} from '../../domain/defined.js'
 import {startupGroups, type StartupDirection} from '../../domain/guest-config/startup-order.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {prose, type Prose} from '../../domain/text/advice.js'
+import {followsBoot, knownAddress} from '../../services/create/access.js'
 import {PowerService, type PowerPreview, type PowerVerb} from '../../services/guest/power.js'
 import {ProgramWatch} from '../../services/guest/program-watch.js'
 import {WaitService, type StartedGuest} from '../../services/guest/wait.js'
 import {guestChange} from '../../services/lookup/guests.js'
+import type {Plan} from '../../services/operation/plan.js'
 import type {ChangeStage} from '../change.js'
 import {durationFlag, nativeFlag} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
@@ -19,7 +21,7 @@ import {
   type ReadWords,
   verbInProse,
 } from './action-command.js'
-import {metConditions, waitForFlag} from './wait-for-flag.js'
+import {startDetails, waitForFlag} from './wait-for-flag.js'
 
 export const restartFlags = {...guestActionFlags, ...nativeFlag}
 
@@ -106,7 +108,17 @@ export abstract class GuestPowerCommand extends GuestActionCommand<PowerFlags, S
     const awaitsStart = flags.wait && (this.verb === 'start' || this.verb === 'reboot')
     return planned
       .map((plan) => waits.afterStart(plan, guest, flags['wait-for'] ?? []))
-      .map((plan) => (awaitsStart ? programs.afterStart(plan, guest) : plan))
+      .map((plan) => (awaitsStart ? this.withAddress(programs.afterStart(plan, guest), flags) : plan))
+  }
+
+  private withAddress(plan: Plan<PowerPreview, StartedGuest>, flags: PowerFlags): Plan<PowerPreview, StartedGuest> {
+    const addAddress = async (started: StartedGuest): Promise<StartedGuest> => {
+      const address =
+        started.address ?? (await knownAddress(await this.pve(), started, followsBoot(flags['wait-for'] ?? [])))
+      return {...started, ...defined({address})}
+    }
+
+    return {...plan, apply: (options) => plan.apply(options).map(addAddress)}
   }
 
   protected override planned(guest: Guest, {changed, status}: PowerPreview): Prose {
@@ -116,8 +128,7 @@ export abstract class GuestPowerCommand extends GuestActionCommand<PowerFlags, S
   }
 
   protected override sentence(changed: StartedGuest): Prose {
-    const met = metConditions(changed.conditions ?? [])
-    return prose`${super.sentence(changed)}${met === '' ? '' : `; ${met}`}`
+    return prose`${super.sentence(changed)}${startDetails(changed)}`
   }
 
   /** Groups guests by startup order, like a node does at boot and shutdown. Each group waits for the previous one and its delay. */

@@ -62,7 +62,7 @@ export abstract class GuestSshCommand extends BaseCommand {
 
     const guests = await this.use(GuestService)
     const addresses = await this.use(AddressService)
-    const guest = await this.unwrap(guests.find(this.guestType, name))
+    const guest = await this.unwrap(guests.find(this.selectedType, name))
     // ssh takes the first user that it is given, so a default would override one after `--`.
     const user = flags.user ?? (setsOption(words, 'User') ? '' : await this.defaultUser(guest))
     const hasOwnProxy = setsOption(words, 'ProxyJump') || setsOption(words, 'ProxyCommand')

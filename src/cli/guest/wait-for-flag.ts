@@ -1,6 +1,6 @@
 import {Flags} from '@oclif/core'
 import {parseWaitCondition, WAIT_CONDITIONS, type WaitCondition} from '../../domain/guest/wait-condition.js'
-import type {ConditionReport} from '../../services/guest/wait.js'
+import type {ConditionReport, StartedGuest} from '../../services/guest/wait.js'
 import {parsedBy} from '../flags.js'
 
 /** Conditions, each written like `agent` or `tcp:22`. */
@@ -25,4 +25,16 @@ export function metConditions(conditions: readonly ConditionReport[]): string {
     .filter(({met}) => met)
     .map(({condition, lastSeen}) => (condition === lastSeen ? condition : `${condition} (${lastSeen})`))
     .join(', ')
+}
+
+/** Ends the sentence about a started guest with the met conditions, and with its address unless they name it. */
+export function startDetails({
+  address,
+  conditions = [],
+  status,
+}: Partial<Pick<StartedGuest, 'address' | 'conditions' | 'status'>>): string {
+  const isNamed = conditions.some(({lastSeen, met}) => met && lastSeen === address)
+  const at = address === undefined || isNamed || status !== 'running' ? '' : `, address ${address}`
+  const met = metConditions(conditions)
+  return met === '' ? at : `${at}; ${met}`
 }

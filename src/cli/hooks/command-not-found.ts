@@ -164,7 +164,9 @@ class CommandTree {
       if (inner !== undefined && (topic.length === 0 || inner.length > topic.length)) {
         // In `get snapshots db`, the name belongs to a guest and not to a snapshot.
         const verb = word === 'get' && /^(backup|snapshot)s$/.test(next) ? 'list' : word
-        return this.meant([...topic, next, verb, ...rest.slice(1)])
+        const swapped = this.meant([...topic, next, verb, ...rest.slice(1)])
+        // In `vm cp file web:/tmp`, the next word is only an argument.
+        if (swapped.commands.length > 0 || commands.length === 0) return swapped
       }
 
       // Otherwise, assume a typo.
@@ -224,7 +226,8 @@ class CommandTree {
   /** The topic of a word, which can also be a plural or another name. */
   #topic(from: Path, word: string): Path | undefined {
     const singular = word.replace(/s$/, '')
-    for (const start of from.length === 0 ? [from] : [from, []]) {
+    const starts = from[0] === 'guest' ? [['vm']] : [from]
+    for (const start of from.length === 0 ? starts : [...starts, []]) {
       for (const name of [
         word,
         singular,
@@ -249,14 +252,20 @@ class CommandTree {
     const below = (start: Path) =>
       [word, ...others].map((command) => [...start, command].join(' ')).filter((line) => this.isCommand(pathOf(line)))
     const here = topic.length === 0 ? [] : below(topic)
+    // Siblings in a subtopic, such as `file push` and `file pull`, are equally likely.
+    const subtopic = pathOf(here[0] ?? '').slice(0, -1)
+    if (subtopic.length > topic.length) return here.filter((line) => line.startsWith(`${subtopic.join(' ')} `))
     if (here.length > 0) return here.slice(0, 1)
 
     const anywhere = own !== undefined || topic.length === 0 || guestTopic(topic) === 'vm' ? below([]) : []
     if (anywhere.length > 0) return anywhere
 
-    // `restart db` most likely means a VM
-    const ofVms = topic.length === 0 ? below(['vm']) : []
-    if (ofVms.length > 0) return ofVms.slice(0, 1)
+    // `restart db` most likely means a guest, and `guest` lacks the commands that depend on the type.
+    const ofGuests = topic.length === 0 ? [...below(['guest']), ...below(['vm'])] : []
+    if (ofGuests.length > 0) return ofGuests.slice(0, 1)
+
+    const byType = topic[0] === 'guest' ? compact([below(['vm'])[0], below(['lxc'])[0]]) : []
+    if (byType.length > 0) return byType
 
     const typo = closestTypo(word, this.#below(topic))
     if (typo !== undefined) return [[...topic, typo].join(' ')]
@@ -300,7 +309,7 @@ class CommandTree {
 const pathOf = (text: string): Path => /^[a-z -]*?(?= -| [A-Z]|$)/.exec(text)?.[0].split(' ') ?? []
 
 /** Containers and VMs have the same commands, so one entry is enough. */
-const guestTopic = (topic: Path): string => topic.join(' ').replace(/^(ct|lxc)\b/, 'vm')
+const guestTopic = (topic: Path): string => topic.join(' ').replace(/^(ct|guest|lxc)\b/, 'vm')
 
 /** The most similar word. The first letter must be the same, and short words may only differ in one letter: `top` is not `stop`. */
 function closestTypo(word: string, candidates: ReadonlySet<string>): string | undefined {

@@ -20,6 +20,8 @@ export const nodeMoveFlags = {
 
 /** Base of commands that move all guests of a node. */
 export abstract class NodeMoveCommand extends BaseCommand {
+  protected override readonly logsSteps = true
+
   protected async drainSettings(flags: PlacementFlags, deletesSeries: boolean): Promise<DrainSettings> {
     const settings = await this.settings()
     const shell = new Ssh(this.runtime, await this.pve())

@@ -51,6 +51,15 @@ export function terminalColumns<Row>(columns: readonly Column<Row>[], nowMs: num
     .filter((column) => column.default !== false)
 }
 
+/** Keeps a narrow terminal from omitting the column that the rows are sorted by. */
+export function keepSortColumn<Row>(columns: readonly Column<Row>[], sort = ''): readonly Column<Row>[] {
+  const sorted = findColumn('--sort', sort.split(':')[0] ?? '', columns).unwrapOr(undefined)
+  return columns.map((column) => {
+    const {rank: _rank, ...unranked} = column
+    return column === sorted ? {...unranked, whole: true} : column
+  })
+}
+
 /** The value at a path such as `placement.node`; undefined if a part of the path does not exist. */
 export function fieldAt(row: unknown, path: string): unknown {
   let value = row

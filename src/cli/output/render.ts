@@ -4,11 +4,11 @@ import {Advice, type Prose} from '../../domain/text/advice.js'
 import {jsonOutput} from '../../domain/text/suggestions.js'
 import {withWholeSeconds} from '../../domain/time/output.js'
 import type {CommandWithFields} from '../result-fields.js'
-import {fieldAt, selectColumns, sortRows, terminalColumns, type Column} from './columns.js'
+import {fieldAt, keepSortColumn, selectColumns, sortRows, terminalColumns, type Column} from './columns.js'
 import {renderCsv} from './csv.js'
 import type {OutputFormat, View} from './format.js'
 import type {Hints} from './hints.js'
-import {hiddenColumnsLine, renderFields, renderTable} from './table.js'
+import {renderFields, renderTable} from './table.js'
 import {escapeInvisible, hasInvisible, printable, printableLines} from './text-width.js'
 import {wrapProse} from './wrap.js'
 
@@ -130,14 +130,11 @@ async function renderList<Row>(
   const maxWidth = options.wide === true ? undefined : options.terminalWidth
   const isShort = maxWidth !== undefined && nowMs !== undefined && options.columns === undefined
 
-  return renderTable(rows, isShort ? terminalColumns(columns, nowMs) : selected, {
+  return renderTable(rows, isShort ? terminalColumns(keepSortColumn(columns, options.sort), nowMs) : selected, {
     header: options.header,
     hints: options.hints,
     mayDrop: options.columns === undefined,
-    ...(maxWidth !== undefined && {
-      maxWidth,
-      hiddenNote: (headers) => dim(hiddenColumnsLine(headers, maxWidth), options),
-    }),
+    ...(maxWidth !== undefined && {maxWidth}),
     ...(options.colored === true && {paint: await stateColors()}),
   })
 }
@@ -152,10 +149,6 @@ async function renderText<Row>(raw: Prose, view: View<Row>, options: RenderOptio
   const wrapped = wrapProse(raw, view.verbatim === true ? undefined : options.terminalWidth)
   const text = wrapped === '' || wrapped.endsWith('\n') ? wrapped : `${wrapped}\n`
   return options.colored === true && view.paint !== undefined && text !== '' ? view.paint(text) : text
-}
-
-function dim(text: string, {colored}: RenderOptions): string {
-  return colored === true ? `\u001B[2m${text}\u001B[22m` : text
 }
 
 const STATE_FIELD = /(status|state|outcome|health)$/i

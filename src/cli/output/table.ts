@@ -17,8 +17,6 @@ interface TableOptions {
   readonly hints?: Hints | undefined
   /** Colours a cell. */
   readonly paint?: (text: string, column: Column<never>) => string
-  /** Formats a line below the table, from the headings of the omitted columns. */
-  readonly hiddenNote?: (headers: readonly string[]) => string
 }
 
 const GAP = '  '
@@ -63,21 +61,7 @@ export function renderTable<Row>(rows: readonly Row[], columns: readonly Column<
       })
       .join(GAP)
       .trimEnd()
-  const table = (shown[0]?.lines ?? []).map((_, i) => `${line(i)}\n`).join('')
-  const hidden = columns.filter((column) => !shown.some((entry) => entry.column === column))
-  if (hidden.length === 0 || !options.header || options.hiddenNote === undefined) return table
-  return `${table}${options.hiddenNote(hidden.map((column) => printable(columnHeader(column))))}\n`
-}
-
-/** Names as many hidden columns as fit on a line. It suggests `-o wide`, because only lists have `--wide`. */
-export function hiddenColumnsLine(headers: readonly string[], maxWidth: number): string {
-  for (let count = headers.length; count > 0; count -= 1) {
-    const more = count < headers.length ? ` and ${headers.length - count} more` : ''
-    const line = `Hidden columns: ${headers.slice(0, count).join(', ')}${more} (use -o wide)`
-    if (textWidth(line) <= maxWidth) return line
-  }
-
-  return `${headers.length} hidden (use -o wide)`
+  return (shown[0]?.lines ?? []).map((_, i) => `${line(i)}\n`).join('')
 }
 
 /** Returns the texts of a column as paragraphs, each once, with the names of its rows. */

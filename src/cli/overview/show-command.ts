@@ -21,11 +21,11 @@ export abstract class GuestShowCommand extends BaseCommand {
     const {args, flags} = await this.parse(GuestShowCommand)
     if (flags.web) {
       const pages = await this.use(WebPageService)
-      return openWebPage(this, await this.unwrap(pages.guestUrl(this.guestType, args.name)))
+      return openWebPage(this, await this.unwrap(pages.guestUrl(this.selectedType, args.name)))
     }
 
     const {images} = await this.unwrap(loadConfiguration(this.environment))
-    const guest = await this.unwrap((await this.use(ShowGuestService)).show(this.guestType, args.name, images))
+    const guest = await this.unwrap((await this.use(ShowGuestService)).show(this.selectedType, args.name, images))
     const config = Object.keys(guest.config).map((key) => ({key: `config.${key}`, header: key}))
     const columns = [...addressColumns.map((column) => ({...column, default: true})), ...config]
     const screen = {hints: this.hints, nowMs: this.runtime.now(), width: terminalWidth(this.runtime.stdout)}

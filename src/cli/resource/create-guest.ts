@@ -2,7 +2,7 @@ import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import type {ZodMiniType} from 'zod/mini'
 import type {ContextSettings} from '../../config/configuration.js'
 import type {AppEnvironment} from '../../config/locations.js'
-import {keyWithUserData} from '../../domain/create/access-defaults.js'
+import {keyWithSetup, keyWithUserData} from '../../domain/create/access-defaults.js'
 import {defined} from '../../domain/defined.js'
 import {fail, failAsync, type Failure} from '../../domain/failure.js'
 import {configKind} from '../../domain/guest-config/keys.js'
@@ -43,7 +43,8 @@ export function guestRequestOf(
     const request = yield* describedRequest(desired, password, await command.settings(), environment)
     if (userData === undefined) return ok(request)
     if ('setup' in request) {
-      return ok({...request, setupScript: await connectSetupScript(command, userData, environment)})
+      const setupScript = await connectSetupScript(command, userData, environment)
+      return ok({...request, setupScript, defaultKey: keyWithSetup(request.defaultKey ?? 'declined', true)})
     }
 
     const defaultKey = keyWithUserData(request.defaultKey ?? 'declined', userData)

@@ -1,6 +1,7 @@
 import {diffArrays} from 'diff'
 import {isDocument, type Difference, type FileValue} from '../../domain/resource/resource.js'
 import {joinProse, mapText, prose, sentences, type Prose} from '../../domain/text/advice.js'
+import {shareAdvice, type SharedAdvice} from '../../domain/text/shared-advice.js'
 import {differs, type Applied} from '../../services/resource/apply.js'
 import type {Destroyed} from '../../services/resource/destroy.js'
 import type {ResourceProblem, ResourceReport} from '../../services/resource/report.js'
@@ -29,12 +30,45 @@ const COLORS = new Map<string, 'green' | 'red' | 'yellow'>([
 const INDENT = '    '
 const REPLACE_HINT = 'To create a guest again from its file, add --replace NAME to apply.'
 
-/** Formats the output of `diff`, and the plan of `apply` and `undo`. Unchanged resources are only counted. */
-export function planText(reports: readonly ResourceReport[], restarts = false): Prose {
-  const blocks = reports.map((report) => reportLines(report, restarts)).filter((lines) => lines.length > 0)
-  const isOutdated = reports.some(({action, outdated}) => outdated !== undefined && action !== 'replace')
-  const ending = [summaryOf(reports), ...(isOutdated ? [REPLACE_HINT] : [])]
-  return joinProse([...blocks.flat(), ...(blocks.length > 0 ? [''] : []), ...ending], '\n')
+/**
+ * Formats the output of `diff`, and the plan of `apply` and `undo`. Unchanged resources are only counted.
+ * @param isBrief put the settings of a new resource on one line
+ */
+export function planText(reports: readonly ResourceReport[], restarts = false, isBrief = false): Prose {
+  const notes = sharedBy(reports, 'notes')
+  const warnings = sharedBy(reports, 'warnings')
+  const lines = reports.flatMap((report) => {
+    if (!sharesAdvice(report)) return reportLines(report, restarts)
+
+    const own = {...report, notes: without(report.notes, notes), warnings: without(report.warnings, warnings)}
+    return reportLines(isBrief && report.action === 'create' ? withSettingsInTitle(own) : own, restarts)
+  })
+  lines.push(...sharedLines('warning', warnings), ...sharedLines('note', notes))
+  const hints = reports.some(({action, outdated}) => outdated && action !== 'replace') ? [REPLACE_HINT] : []
+  return joinProse([...lines, ...(lines.length > 0 ? [''] : []), summaryOf(reports), ...hints], '\n')
+}
+
+const sharesAdvice = ({action, outdated}: ResourceReport) => ['create', 'replace'].includes(action) || outdated
+
+/** The notes or warnings that several new or outdated resources have word for word. */
+function sharedBy(reports: readonly ResourceReport[], key: 'notes' | 'warnings'): SharedAdvice[] {
+  const created = reports.filter(sharesAdvice)
+  const items = created.flatMap((report) => (report[key] ?? []).map((text) => ({title: report.title, text})))
+  const groups = [...Map.groupBy(items, ({text}) => String(text)).values()].filter((group) => group.length > 1)
+  return groups.map((group) => ({subjects: group.map(({title}) => title), text: group[0]!.text}))
+}
+
+function without<T extends Prose>(texts: readonly T[] = [], shared: readonly SharedAdvice[]): T[] {
+  return texts.filter((own) => !shared.some(({text}) => String(text) === String(own)))
+}
+
+function sharedLines(label: string, shared: readonly SharedAdvice[]): Prose[] {
+  return shared.map(({subjects, text}) => mapText(prose`  ${subjects.join(', ')}: ${label}: ${text}`, oneLine))
+}
+
+function withSettingsInTitle({differences = [], ...report}: ResourceReport): ResourceReport {
+  const settings = Object.fromEntries(bySlot(differences).map(({after, key}) => [key, after ?? null]))
+  return differences.length === 0 ? report : {...report, title: `${report.title} ${valueText(settings)}`}
 }
 
 /** The text of `diff --since`, whose changes have already happened. */
@@ -69,18 +103,15 @@ export function appliedText(result: Applied & Partial<Destroyed>): Prose {
   const ending = waiting === 0 ? '' : `; ${waiting} waiting for a restart`
   const last = ok ? `ok: ${done}${ending}` : `not ok: ${done}; ${left} still different or unknown${ending}`
   const lines = [...kept, ...remaining].flatMap((report) => reportLines(report, false))
+  const notes = shareAdvice(
+    outdated.flatMap((guest) => (guest.notes ?? []).map((note) => [guest.title, note] as const)),
+  )
+  const noted = notes.length === 0 ? [] : [...sharedLines('note', notes), REPLACE_HINT]
   const matching =
     skipped.length > 0
       ? [`not replaced, because they match their files: ${oneLine(skipped.join(', '))}. See --force`]
       : []
-  return joinProse([...lines, ...outdatedLines(outdated), ...matching, last], '\n')
-}
-
-/** One line for all guests with the same notes. */
-function outdatedLines(reports: NonNullable<Applied['outdated']>): string[] {
-  const groups = [...Map.groupBy(reports, ({notes = []}) => notes.join('; '))]
-  const lines = groups.map(([note, same]) => oneLine(`${same.map(({title}) => title).join(', ')}: ${note}`))
-  return lines.length === 0 ? [] : [...lines, REPLACE_HINT]
+  return joinProse([...lines, ...noted, ...matching, last], '\n')
 }
 
 /** Shows a text about resources. `-o name` and `-o csv` list the resources that differ or were changed. */

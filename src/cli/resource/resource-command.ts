@@ -14,6 +14,7 @@ import {runChange, type ChangeFlags} from '../change.js'
 import {UndoableCommand} from '../entry/undoable-command.js'
 import {defaultSetName, loadResources} from './files.js'
 import type {PlanFlags} from './flags.js'
+import {guestLog} from './guest-log.js'
 import {appliedText, planText, planView} from './plan-text.js'
 import {readSecret, saveSecret} from './secrets.js'
 import {stagedRecords} from './staged-records.js'
@@ -87,6 +88,7 @@ export abstract class ResourceCommand extends UndoableCommand {
     return {
       staged: stagedRecords(environment, (await this.settings()).endpoints),
       guard: (changes, run) => (this.isAgreed ? run() : new ResultAsync(this.guard(changes, run))),
+      watch: guestLog(this.progress),
       readSecret: (reference, desired) => readSecret(reference, desired, environment, signal),
       keepSecret: (name, secret) =>
         saveSecret(name, secret, environment).map((file) =>
@@ -128,7 +130,10 @@ export abstract class ResourceCommand extends UndoableCommand {
 
     const isIrreversible = plan.preview.resources.some(({irreversible = []}) => irreversible.length > 0)
     // Print the plan even without a prompt, so that a pipeline's log shows what was changed.
-    if (plan.changes ? flags.yes === true : isIrreversible) this.note(text)
+    const isBrief = this.progress.isLog && !this.globals.verbose
+    if (plan.changes ? flags.yes === true : isIrreversible) {
+      this.note(planText(plan.preview.resources, flags.restart, isBrief))
+    }
 
     const deletesOnly = plan.preview.resources.every(({action}) => ['delete', 'none', 'replace'].includes(action))
     const canRevert = !(deletesOnly && isIrreversible)

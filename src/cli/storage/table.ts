@@ -28,6 +28,7 @@ export const storageColumns: readonly Column<NodeStorageRow | StorageRow>[] = [
   // Only the node tells the rows of a local storage apart.
   {key: 'nodes', dropLast: true},
   ...facts,
+  {key: 'maxUsedFraction', header: 'MAX USE%', format: asPercent, align: 'right', default: false},
 ]
 
 export const nodeStorageColumns: readonly Column<NodeStorageRow | StorageRow>[] = [

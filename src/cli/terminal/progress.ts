@@ -6,8 +6,10 @@ import {wantsColor, type Runtime} from '../process/runtime.js'
 
 /** Shows the current step on stderr. */
 export interface Progress {
+  /** True if nothing is animated, so that a line should say when the work on a guest begins or ends. */
+  readonly isLog: boolean
   start(text: string): void
-  /** Adds the time since this call to every step, until `stop`. */
+  /** For work of many minutes: until `stop`, each step shows the time since this call, and also goes to a log. */
   showElapsed(): void
   /**
    * Updates the text of the current step.
@@ -28,13 +30,10 @@ interface ProgressOptions {
   readonly verbose: boolean
   /** True if the command writes a log of its own, and so shows only notes. */
   readonly hasOwnLog?: boolean
+  /** True if a log gets the steps even without `--verbose`. */
+  readonly logsSteps?: boolean
 }
 
-/**
- * Without a terminal, a command that ends within this time prints no steps. Tests override it with
- * HOMELAB_STEP_DELAY_MS, so that their output does not depend on the machine's speed.
- */
-const QUICK_COMMAND_MS = 5000
 /** Without a terminal, a long step is repeated this often with the elapsed time. */
 const REPEAT_STEP_MS = 60_000
 
@@ -56,6 +55,8 @@ function withElapsed(text: string, startedMs: number | undefined, nowMs: number)
 }
 
 class SilentProgress implements Progress {
+  readonly isLog = false
+
   start(): void {}
   showElapsed(): void {}
   update(): void {}
@@ -64,21 +65,24 @@ class SilentProgress implements Progress {
   stop(): void {}
 }
 
-/** Progress in logs and pipes: one line for each step, and no percentages. Steps are held back while the command may still be quick. */
+/** Progress in logs and pipes. Steps are printed only on request, each once and without percentages. */
 class ScriptProgress implements Progress {
   /** Parallel tasks report their steps in turns, so comparing with the last step is not enough. */
   private readonly seen = new Set<string>()
-  private readonly held: string[] = []
   private readonly dueMs: number
   private timer: NodeJS.Timeout | undefined
   private startedMs: number | undefined
-  private lastStep = {text: '', atMs: 0}
+  private lastStep: {readonly text: string; readonly atMs: number} | undefined
 
   constructor(
     private readonly runtime: Runtime,
     private readonly options: ProgressOptions,
   ) {
-    this.dueMs = runtime.now() + Number(runtime.env['HOMELAB_STEP_DELAY_MS'] ?? QUICK_COMMAND_MS)
+    this.dueMs = runtime.now() + Number(runtime.env['HOMELAB_STEP_DELAY_MS'] ?? 0)
+  }
+
+  get isLog(): boolean {
+    return !this.options.hasOwnLog && this.runtime.now() >= this.dueMs
   }
 
   start(text: string): void {
@@ -87,16 +91,14 @@ class ScriptProgress implements Progress {
 
   showElapsed(): void {
     this.startedMs = this.runtime.now()
+    this.timer ??= setInterval(() => this.repeatLongStep(), 1000).unref()
   }
 
   update(text: string): void {
     if (this.seen.has(text) || this.options.hasOwnLog) return
 
     this.seen.add(text)
-    this.hold(text)
-    // A long step may be the last one, so its line cannot wait for the next update.
-    this.timer ??= setInterval(() => this.tick(), 1000).unref()
-    this.printIfDue()
+    this.print(text)
   }
 
   details(): void {}
@@ -110,26 +112,21 @@ class ScriptProgress implements Progress {
     this.timer = undefined
     this.startedMs = undefined
     this.seen.clear()
-    this.held.length = 0
+    this.lastStep = undefined
   }
 
-  private hold(text: string): void {
+  private print(text: string): void {
+    const {logsSteps, verbose} = this.options
     const atMs = this.runtime.now()
     this.lastStep = {text, atMs}
-    this.held.push(withElapsed(text, this.startedMs, atMs))
+
+    const isWanted = verbose || (this.isLog && (logsSteps === true || this.startedMs !== undefined))
+    if (isWanted) writeNote(this.runtime, printable(withElapsed(text, this.startedMs, atMs)))
   }
 
-  private tick(): void {
-    const {atMs, text} = this.lastStep
-    if (this.startedMs !== undefined && this.runtime.now() - atMs >= REPEAT_STEP_MS) this.hold(text)
-
-    this.printIfDue()
-  }
-
-  private printIfDue(): void {
-    if (!this.options.verbose && this.runtime.now() < this.dueMs) return
-
-    for (const text of this.held.splice(0)) writeNote(this.runtime, printable(text))
+  private repeatLongStep(): void {
+    const {lastStep} = this
+    if (lastStep !== undefined && this.runtime.now() - lastStep.atMs >= REPEAT_STEP_MS) this.print(lastStep.text)
   }
 }
 
@@ -137,6 +134,7 @@ type Spinner = import('ora').Ora
 
 /** Loads ora when the first step starts. */
 class TerminalProgress implements Progress {
+  readonly isLog = false
   private spinner: Spinner | undefined
   private loading = false
   private text: string | undefined

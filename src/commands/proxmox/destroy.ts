@@ -1,6 +1,7 @@
 import {alwaysWaitFlags, confirmFlags, dryRunFlag} from '../../cli/flags.js'
 import {loadResources} from '../../cli/resource/files.js'
 import {filesFlag, pruneFlags} from '../../cli/resource/flags.js'
+import {guestLog} from '../../cli/resource/guest-log.js'
 import {ResourceCommand} from '../../cli/resource/resource-command.js'
 import {DestroyService} from '../../services/resource/destroy.js'
 import {awaitGuestTasks} from '../../services/resource/guest/running-tasks.js'
@@ -33,8 +34,9 @@ export default class Destroy extends ResourceCommand {
     const service = await this.use(DestroyService)
     if (!flags['dry-run']) this.unwrap(await awaitGuestTasks(await this.pve(), this.waitOptions(flags)))
 
-    const settings = {set, isSetDerived: flags.set === undefined, allowNoBackup: flags['allow-no-backup']}
-    const plan = await this.unwrap(service.plan(desired, {...settings, replacements: await this.replacements(set)}))
+    const choices = {set, isSetDerived: flags.set === undefined, allowNoBackup: flags['allow-no-backup']}
+    const settings = {...choices, replacements: await this.replacements(set), watch: guestLog(this.progress)}
+    const plan = await this.unwrap(service.plan(desired, settings))
     return this.applyPlan(plan, flags, 'Apply')
   }
 }

@@ -70,7 +70,7 @@ const nodes = z.record(z.string(), defaults)
 const audit = {
   ignore: optional(
     z.array(z.string()),
-    'Findings that are intended, each as `CODE`, `CODE:GUEST` or `CODE:GUEST:REASON`.',
+    'Findings that are intended, each as `CODE`, `CODE:GUEST` or `CODE:GUEST:REASON`. `GUEST` can be a pattern such as `k3s-*`, or `tag=lab`.',
   ),
 }
 

@@ -46,8 +46,10 @@ export function parseRecordedUses(text: string): readonly RecordedUse[] {
  * @param release release of the server, e.g. `9.1`
  */
 export function recordedUses({command}: Pick<ParsedCommandLine, 'command'>, release: string): readonly RecordedUse[] {
+  // No command of `guest` needs more for a container than for a VM.
+  const recorded = command.replace(/^proxmox guest /, 'proxmox vm ')
   const usesIn = (text: string): readonly RecordedUse[] =>
-    parseRecordedUses(text).filter((use) => use.command === command)
+    parseRecordedUses(text).filter((use) => use.command === recorded)
   const newer = Number.parseInt(release) >= 9 ? usesIn(RECORDED_PRIVILEGES['9.2']) : []
   const uses = newer.length > 0 ? newer : usesIn(RECORDED_PRIVILEGES['8.4'])
   const known = uses.filter(({grants}) => !grants.includes(UNKNOWN_PRIVILEGES))

@@ -38,12 +38,14 @@ function hasKey(config: Config): boolean {
   return config['sshkeys'] !== undefined || customFiles(config).has('user')
 }
 
-/** The default key for a VM with this user data, which may replace the key, or set up a login itself. */
+/** The default key for a VM with this user data, which may replace the key. */
 export function keyWithUserData(key: DefaultKey, userData: UserData | undefined): DefaultKey {
-  if (userData?.format === 'other') return 'declined'
+  return userData?.format === 'other' ? 'declined' : keyWithSetup(key, userData !== undefined)
+}
 
-  const setsLogin = /authorized.keys|ssh.import.id|passw/.test(userData?.content.reveal() ?? '')
-  return key === 'missing' && setsLogin ? 'declined' : key
+/** A guest with user data may set up a login itself, or need none, so a missing key deserves no warning. */
+export function keyWithSetup(key: DefaultKey, hasUserData: boolean): DefaultKey {
+  return key === 'missing' && hasUserData ? 'declined' : key
 }
 
 /**
@@ -61,7 +63,7 @@ export function loginDefaults(key: DefaultKey, hasPassword = false): AccessDefau
     options: {'ssh-public-keys': key.keys.join('\n')},
     // The shell has to expand the `~`. The name is one of OpenSSH's defaults, so it needs no quotes.
     flags: ['--ssh-key', {syntax: key.file}],
-    notes: [`using the SSH key ${key.file} (change with --ssh-key or --no-ssh-key)`],
+    notes: [`using the SSH key ${key.file}`],
     warnings: [],
   }
 }

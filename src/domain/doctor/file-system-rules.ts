@@ -1,6 +1,6 @@
-import type {IgnoreRule} from '../audit/ignore.js'
+import {appliesTo, type IgnoreRule} from '../audit/ignore.js'
 import type {GuestDisk} from '../device/disks.js'
-import {findGuestsByName, guestArgumentFor, guestNameOrId, commandTopic, type Guest} from '../guest.js'
+import {guestArgumentFor, guestNameOrId, commandTopic, type Guest} from '../guest.js'
 import type {FileSystemUse} from '../guest/file-systems.js'
 import {prose, homelab, type Prose} from '../text/advice.js'
 import {counted, oneLine, shortList} from '../text/lines.js'
@@ -48,7 +48,7 @@ export function hasRecovered(fileSystems: readonly FileSystemUse[], mountpoint: 
 export function mayBeFull(guest: Guest, mountpoint: string, ignore: readonly IgnoreRule[]): boolean {
   return ignore
     .filter(({code, reason = mountpoint}) => code === 'guest-disk-full' && reason === mountpoint)
-    .some((rule) => rule.guest === undefined || findGuestsByName([guest], rule.guest).length > 0)
+    .some((rule) => appliesTo(rule, guest))
 }
 
 /** Returns a warning for each file system of a guest that is almost full. */

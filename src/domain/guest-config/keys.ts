@@ -47,6 +47,9 @@ const TABLES: Readonly<Record<GuestType, KeyTable>> = {
   },
 }
 
+/** The switches in a container's option `features`. */
+export const FEATURE_SWITCHES: readonly string[] = ['force_rw_sys', 'fuse', 'keyctl', 'mknod', 'nesting']
+
 /** Highest index of each numbered key. Keys that containers and VMs share have the same limit. */
 export const HIGHEST_INDEX = {...TABLES.lxc.indexed, ...TABLES.qemu.indexed}
 

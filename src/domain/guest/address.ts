@@ -94,8 +94,9 @@ export function configuredInterfaces(nics: readonly ConfiguredNic[]): GuestInter
 }
 
 /**
- * The addresses that match the filter, the most useful first: by the number of the NIC, IPv4 before IPv6, public addresses before
- * private ones. Loopback addresses and interfaces of containers in the guest are never included. Interfaces without a NIC
+ * The addresses that match the filter, the most useful first: by the number of the NIC, IPv4 before IPv6, the one in the
+ * settings before others, and public addresses before private ones. A floating /32 can move to another machine, so it
+ * follows the guest's own addresses. Loopback addresses and interfaces of containers in the guest are never included. Interfaces without a NIC
  * (tunnels, or a changed MAC address) come last, unless the filter names a NIC.
  */
 export function chooseAddresses(
@@ -108,13 +109,37 @@ export function chooseAddresses(
   const found = interfaces
     .flatMap((each) => addressesOf(each, netByMac, source))
     .filter((entry) => fits(entry, request))
-  const rank = ({net, family, address}: GuestAddress): readonly number[] => [
-    net === undefined ? Number.MAX_SAFE_INTEGER : Number(net.slice(3)),
-    isLinkLocalText(address) ? 1 : 0,
-    family,
-    isSiteText(address) ? 1 : 0,
-  ]
+  const configured = new Set(nics.flatMap(({addresses}) => addresses.map(comparable)))
+  const rank = ({net, family, address, prefixLength}: GuestAddress): readonly number[] => {
+    const isConfigured = configured.has(comparable(address))
+    return [
+      net === undefined ? 1 : 0,
+      isLinkLocalText(address) ? 1 : 0,
+      family === 4 && prefixLength === 32 && !isConfigured ? 1 : 0,
+      Number(net?.slice(3) ?? 0),
+      family,
+      isConfigured ? 0 : 1,
+      isSiteText(address) ? 1 : 0,
+    ]
+  }
+
   return found.sort((a, b) => compareRanks(rank(a), rank(b)))
+}
+
+/** The addresses that a guest has reported, or else its static ones. */
+export function reportedOrConfigured(
+  type: GuestType,
+  config: Readonly<Record<string, unknown>>,
+  reported: readonly GuestInterface[] | undefined,
+): GuestAddress[] {
+  const nics = parseNics(type, config)
+  if (reported === undefined) return chooseAddresses(configuredInterfaces(nics), nics, 'config')
+  return chooseAddresses(reported, nics, type === 'qemu' ? 'agent' : 'interfaces')
+}
+
+/** The same text for each spelling of an address, without its prefix length. */
+function comparable(text: string): string {
+  return String(parseIp(text.replace(/\/.*/s, ''))?.value)
 }
 
 function addressesOf(

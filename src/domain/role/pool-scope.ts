@@ -21,7 +21,7 @@ export interface PoolScope {
 }
 
 /** The other commands are about the whole cluster, even if they have a pool, as a backup job does. */
-const ABOUT_GUESTS = /^proxmox (?:vm|lxc|snapshot|task|backup(?! audit| test)) /
+const ABOUT_GUESTS = /^proxmox (?:guest|vm|lxc|snapshot|task|backup(?! audit| test)) /
 /** All that a new guest needs from its template, original or backup. */
 const ON_SOURCE: ReadonlySet<string> = new Set(['VM.Audit', 'VM.Backup', 'VM.Clone'])
 

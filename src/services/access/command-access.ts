@@ -183,8 +183,11 @@ function commandGrants(
 
 /** Returns the privileges of a command that has its own rules, or undefined if it relies on its recorded uses. */
 export function grantsByRule(line: ParsedCommandLine, release: string): readonly string[] | undefined {
-  // `ssh` needs only the guest's address. It reads the host keys and the state of cloud-init if it may.
-  if (line.command === 'proxmox vm ssh') return grantsFor([], recordedUses({command: 'proxmox vm ip'}, release))
+  // These need only the addresses of guests. `ssh` reads the host keys and the state of cloud-init if it may.
+  if (['proxmox vm ssh', 'proxmox guest ssh', 'proxmox guest list'].includes(line.command)) {
+    return grantsFor([], recordedUses({command: 'proxmox vm ip'}, release))
+  }
+
   if (line.command === 'proxmox lxc ssh') return grantsFor([], recordedUses({command: 'proxmox lxc ip'}, release))
   if (line.command === 'proxmox lxc start' && line.options.includes('--trial')) {
     // A trial reaches the node as `exec` does.

@@ -1,6 +1,6 @@
 import {customFiles} from '../../domain/create/access-defaults.js'
 import {hasCloudInitDrive} from '../../domain/create/vm-clone.js'
-import type {GuestType} from '../../domain/guest.js'
+import type {GuestOnNode, GuestType} from '../../domain/guest.js'
 import {parseNics, chooseAddresses, configuredInterfaces} from '../../domain/guest/address.js'
 import {reachableAddress} from '../../domain/guest/hosts.js'
 import type {WaitCondition} from '../../domain/guest/wait-condition.js'
@@ -38,12 +38,8 @@ export async function accessTo(
   const config = await pve.repository(GuestRepository).config(guest).unwrapOr<Config>({})
   const nics = parseNics(guest.type, config)
 
-  const canReport = nics.length > 0 && (guest.type === 'lxc' || hasAgent(config))
-  // Asking an agent that has not started yet would only delay the command.
-  const shouldAsk = canReport && hasBooted(guest, waitFor)
-  const reported = shouldAsk ? await pve.service(AddressService).ask(guest).unwrapOr([]) : []
-  const configured = usesConfiguredAddresses(guest.type, config) ? configuredInterfaces(nics) : []
-  const address = reachableAddress(chooseAddresses([...reported, ...configured], nics, 'interfaces'))?.address
+  const canReport = canReportAddress(guest.type, config)
+  const address = await addressFrom(pve, guest, config, hasBooted(guest, waitFor))
 
   if (guest.status !== 'running') return {address, next: guest.status === 'stopped' ? 'start' : undefined}
 
@@ -56,6 +52,30 @@ export async function accessTo(
   return {address, next: hasConsole ? 'console' : undefined}
 }
 
+/** The address of a guest that was just started, if it is known without waiting for the boot. */
+export async function knownAddress(pve: Pve, guest: GuestOnNode, isBooted: boolean): Promise<string | undefined> {
+  const config = await pve.repository(GuestRepository).config(guest, {current: true}).unwrapOr<Config>({})
+  return addressFrom(pve, guest, config, isBooted)
+}
+
+async function addressFrom(
+  pve: Pve,
+  guest: GuestOnNode,
+  config: Config,
+  isBooted: boolean,
+): Promise<string | undefined> {
+  const nics = parseNics(guest.type, config)
+  // Asking an agent that has not started yet would only delay the command.
+  const shouldAsk = isBooted && canReportAddress(guest.type, config)
+  const reported = shouldAsk ? await pve.service(AddressService).ask(guest).unwrapOr([]) : []
+  const configured = usesConfiguredAddresses(guest.type, config) ? configuredInterfaces(nics) : []
+  return reachableAddress(chooseAddresses([...reported, ...configured], nics, 'interfaces'))?.address
+}
+
+function canReportAddress(type: GuestType, config: Config): boolean {
+  return parseNics(type, config).length > 0 && (type === 'lxc' || hasAgent(config))
+}
+
 /** True if the guest was already running, or if the command has waited for something that follows the boot. */
 function hasBooted(
   {changed, status, steps = []}: CreatedGuest | ExistingGuest,
@@ -64,7 +84,12 @@ function hasBooted(
   if (status !== 'running') return false
 
   const ranCloudInit = steps.some(({step}) => step === 'cloud-init')
-  return !changed || ranCloudInit || waitFor.some(({kind}) => !BEFORE_BOOT.has(kind))
+  return !changed || ranCloudInit || followsBoot(waitFor)
+}
+
+/** True if a guest that meets these conditions has booted. */
+export function followsBoot(conditions: readonly WaitCondition[]): boolean {
+  return conditions.some(({kind}) => !BEFORE_BOOT.has(kind))
 }
 
 function usesConfiguredAddresses(type: GuestType, config: Config): boolean {

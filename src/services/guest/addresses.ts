@@ -163,6 +163,14 @@ function noAddress(guest: GuestRef, {net, cidr, family}: AddressFilter): Failure
 /** A guest with its current addresses; absent if it has none, or if they are unknown. */
 export type GuestWithAddresses = Guest & {readonly address?: string; readonly ipAddresses?: readonly string[]}
 
+/** @param addresses in the order of `chooseAddresses` */
+export function addressFields(addresses: readonly GuestAddress[]): Pick<GuestWithAddresses, 'address' | 'ipAddresses'> {
+  if (addresses.length === 0) return {}
+
+  const ipAddresses = [...new Set(addresses.map(({address}) => address))]
+  return {...defined({address: reachableAddress(addresses)?.address}), ipAddresses}
+}
+
 export interface UnknownAddresses {
   readonly guest: Guest
   readonly why: Failure
@@ -186,14 +194,7 @@ export async function addressesOfMany(
   return {
     guests: guests.map((guest) => {
       const result = found.get(guest.vmid)
-      if (result?.ok !== true || result.value.addresses.length === 0) return guest
-
-      const main = reachableAddress(result.value.addresses)
-      return {
-        ...guest,
-        ...defined({address: main?.address}),
-        ipAddresses: [...new Set(result.value.addresses.map(({address}) => address))],
-      }
+      return result?.ok === true ? {...guest, ...addressFields(result.value.addresses)} : guest
     }),
     unknown: running.flatMap((guest) => {
       const result = found.get(guest.vmid)

@@ -11,7 +11,7 @@ export class WebPageService extends Service {
   private readonly lookup = this.pve.service(GuestService)
 
   /** Returns the URL of a guest's page. Fails if the name or VMID does not identify one guest. */
-  guestUrl(type: GuestType, name: string): ResultAsync<string, Failure> {
+  guestUrl(type: GuestType | undefined, name: string): ResultAsync<string, Failure> {
     return this.lookup.find(type, name).map((guest) => this.consoles.guestPageUrl(guest))
   }
 

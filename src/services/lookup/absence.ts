@@ -45,11 +45,17 @@ export class AbsenceCheck extends Service {
    * Waits for the running creations, because their guests may match when they are complete. Fails with `node-offline`
    * if selectors ask for a name that a guest of a silent node has, or may have.
    */
-  checkSelection(type: GuestType, selectors: readonly string[], options: WaitOptions): ResultAsync<void, Failure> {
+  checkSelection(
+    type: GuestType | undefined,
+    selectors: readonly string[],
+    options: WaitOptions,
+  ): ResultAsync<void, Failure> {
     return this.steps(async function* () {
       const [matches, mayMatch] = [yield* combineSelectors(selectors), yield* mayMatchByName(selectors)]
       const resources = yield* await this.pve.service(RunningCreations).guestsAfter(type, () => false, options)
-      const missed = resources.guests.filter((guest) => guest.type === type && mayMatch(guest) && !matches(guest))
+      const missed = resources.guests.filter(
+        (guest) => (type ?? guest.type) === guest.type && mayMatch(guest) && !matches(guest),
+      )
 
       const guests = yield* this.#withTrueNames({...resources, guests: missed}, type)
       const found = guests.find(matches)

@@ -25,7 +25,7 @@ import {
 import {namelessHint} from '../../domain/guest/nameless.js'
 import {nodeNotFound} from '../../domain/node/node.js'
 import type {TaskReport} from '../../domain/task/task.js'
-import {homelab, prose, sentences} from '../../domain/text/advice.js'
+import {homelab, prose, sentences, type Advice} from '../../domain/text/advice.js'
 import {didYouMean} from '../../domain/text/suggest.js'
 import {Visibility} from '../access/visibility.js'
 import {Service} from '../service.js'
@@ -152,7 +152,7 @@ function choose(guests: readonly Guest[], type: GuestType | undefined, targets: 
 /** The `not-found` failure for selectors that match no guest. */
 export function noMatch(type: GuestType | undefined, selectors: readonly string[]): Failure {
   return failure('not-found', `no ${guestNoun(type)} matches ${selectors.join(',')}`, {
-    hint: prose`See: ${homelab`proxmox ${commandTopic(type ?? 'qemu')} list`}`,
+    hint: prose`See: ${listCommand(type)}`,
     details: {selectors},
   })
 }
@@ -167,10 +167,6 @@ export function resolveGuest(
   nameOrId: string,
 ): Result<Guest, Failure> {
   const noun = guestNoun(type)
-  const list =
-    type === undefined
-      ? prose`${homelab`proxmox vm list`}, ${homelab`proxmox lxc list`}`
-      : homelab`proxmox ${commandTopic(type)} list`
   const found = findGuestsByName(guests, nameOrId)
   const own = found.filter((guest) => matchesType(guest, type))
   const [guest, another] = own
@@ -186,17 +182,21 @@ export function resolveGuest(
   if (other !== undefined) {
     return fail('not-found', `"${nameOrId}" is a ${guestNoun(other.type)}, not a ${noun}`, {
       hint: prose`See: ${homelab`proxmox ${commandTopic(other.type)} show ${nameOrId}`}`,
-      details: {name: nameOrId, vmid: other.vmid, type: other.type},
+      details: {reason: 'other-guest-type', name: nameOrId, vmid: other.vmid, type: other.type},
     })
   }
 
   const names = guests.flatMap((g) => (matchesType(g, type) && g.name !== undefined ? [g.name] : []))
   const nameless = vmidIn(nameOrId) === undefined ? namelessHint(guests, type) : undefined
   return fail('not-found', `${noun} "${nameOrId}" not found`, {
-    hint: prose`${didYouMean(nameOrId, names)}${sentences(nameless, prose`See: ${list}`)}`,
+    hint: prose`${didYouMean(nameOrId, names)}${sentences(nameless, prose`See: ${listCommand(type)}`)}`,
     details: {name: nameOrId},
     ...(nameless !== undefined && {isDefinite: false}),
   })
+}
+
+function listCommand(type: GuestType | undefined): Advice {
+  return homelab`proxmox ${type === undefined ? 'guest' : commandTopic(type)} list`
 }
 
 function matchesType(guest: Guest, type: GuestType | undefined): boolean {

@@ -8,15 +8,9 @@ import type {Failure} from '../../domain/failure.js'
 import {difference, readConfig, readConfigValue, type ConfigValues} from '../../domain/guest-config/config.js'
 import {pendingMark, settingKeys, type GuestSettings} from '../../domain/guest-config/pending.js'
 import type {Guest, GuestStatus, GuestType} from '../../domain/guest.js'
-import {
-  parseNics,
-  chooseAddresses,
-  configuredInterfaces,
-  type GuestAddress,
-  type GuestInterface,
-} from '../../domain/guest/address.js'
+import {reportedOrConfigured, type GuestInterface} from '../../domain/guest/address.js'
 import {listedFileSystems, writableFileSystems, type FileSystemUse} from '../../domain/guest/file-systems.js'
-import {isUserName, reachableAddress} from '../../domain/guest/hosts.js'
+import {isUserName} from '../../domain/guest/hosts.js'
 import type {Snapshot} from '../../domain/snapshot/snapshot.js'
 import type {CloudImage} from '../../domain/template/image-catalog.js'
 import {loginUser} from '../../domain/template/login-user.js'
@@ -29,7 +23,7 @@ import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
 import {BackupInventoryService, skippedBackupsText} from '../backup/find.js'
 import {firstOwnBackup} from '../backup/owners.js'
 import type {PendingValue} from '../guest-config/config.js'
-import {AddressService} from '../guest/addresses.js'
+import {addressFields, AddressService} from '../guest/addresses.js'
 import {followingMigration} from '../lookup/follow-guest.js'
 import {GuestService} from '../lookup/guests.js'
 import {within} from '../operation/within.js'
@@ -78,7 +72,7 @@ export class ShowGuestService extends Service {
    * Fails only if the guest, its status or its configuration cannot be read.
    * @param images the user's own images, for their default users
    */
-  show(type: GuestType, nameOrId: string, images?: Images): ResultAsync<ShownGuest, Failure> {
+  show(type: GuestType | undefined, nameOrId: string, images?: Images): ResultAsync<ShownGuest, Failure> {
     return this.names.find(type, nameOrId).andThen((found) =>
       followingMigration(this.cluster, found, (listed) =>
         ResultAsync.combine([this.guests.config(listed), this.guests.status(listed)] as const).map(
@@ -110,15 +104,14 @@ export class ShowGuestService extends Service {
       ifQuick(this.pve.service(BackupInventoryService).listWithHidden({}, [guest])),
       ifQuick(this.pve.repository(AccessRepository).permissions()),
     ])
-    const addresses = addressesOf(guest, settings?.now ?? config, reported)
+    const addresses = reportedOrConfigured(guest.type, settings?.now ?? config, reported)
     const {hasBackups, lastBackup} = inventory ? await this.lastBackup(guest, config, inventory.backups) : {}
     // Proxmox VE silently omits the storages that the login may not see.
     const skipped = inventory?.unseen.find(({isSkipped}) => isSkipped)
     const isComplete = inventory?.unseen.length === 0 && hasPrivilege(permissions, '/storage', 'Datastore.Audit')
     const user = loginUser(guest.type, config, images)
     return defined({
-      address: reachableAddress(addresses)?.address,
-      ipAddresses: addresses.length === 0 ? undefined : [...new Set(addresses.map(({address}) => address))],
+      ...addressFields(addresses),
       user: user !== undefined && isUserName(user) ? user : undefined,
       disks: settings && listGuestDisks(guest.type, settings),
       nics: settings && nicsOf(guest.type, settings),
@@ -160,17 +153,6 @@ export class ShowGuestService extends Service {
     const answer = this.pve.repository(AgentRepository).query(guest, 'get-fsinfo')
     return answer.map(writableFileSystems).unwrapOr(undefined)
   }
-}
-
-/** The addresses that the guest reports, or else its static ones. */
-function addressesOf(
-  {type}: Guest,
-  config: Readonly<Record<string, unknown>>,
-  reported: readonly GuestInterface[] | undefined,
-): GuestAddress[] {
-  const nics = parseNics(type, config)
-  if (reported === undefined) return chooseAddresses(configuredInterfaces(nics), nics, 'config', {})
-  return chooseAddresses(reported, nics, type === 'qemu' ? 'agent' : 'interfaces', {})
 }
 
 function pendingValues(type: GuestType, settings: GuestSettings): PendingValue[] {

@@ -171,9 +171,9 @@ export class Execution {
       // User data may wait for another guest of the same run, as an agent does for its server.
       const write = (change: Change, release: () => void) => {
         wait.onStep?.({text: stepOf(change)})
-        return writes[open.indexOf(change)]!({...wait, onFirstBoot: release})
-          .orElse(recovery(change, context))
-          .andTee(() => done.push(change))
+        const run = () =>
+          writes[open.indexOf(change)]!({...wait, onFirstBoot: release}).orElse(recovery(change, context))
+        return (context.watch?.(change, context, run) ?? run()).andTee(() => done.push(change))
       }
 
       const limits = {parallel: context.parallel ?? 1, failFast: true, signal: wait.signal}
@@ -201,7 +201,8 @@ export class Execution {
     if (this.wait.signal?.aborted === true) return errAsync(interruptedBefore(planned))
 
     this.wait.onStep?.({text: stepOf(planned)})
-    return writeChange(planned, () => this.context()).orElse(recovery(planned, this.context()))
+    const run = () => writeChange(planned, () => this.context()).orElse(recovery(planned, this.context()))
+    return this.plan.watch?.(planned, this.plan, run) ?? run()
   }
 }
 

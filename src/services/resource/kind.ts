@@ -183,6 +183,12 @@ export interface ApplySettings {
   guestRequest?(desired: Desired, password?: Secret): ResultAsync<ContainerCreateRequest | VmCreateRequest, Failure>
   /** Builds a missing VM template from the catalog, as `vm create` does. */
   readonly templates?: TemplateBuilder
+  /** Runs one change, and tells the user when it begins and ends. */
+  readonly watch?: (
+    change: Change,
+    context: PlanContext,
+    run: () => ResultAsync<void, Failure>,
+  ) => ResultAsync<void, Failure>
   /** Stores a secret that the server shows only once, and tells the user where it is. */
   keepSecret?(name: string, secret: Secret): Result<void, Failure>
   /** Runs changes that can block access to the nodes, and reverts them unless the user confirms that access still works. */

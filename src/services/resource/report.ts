@@ -14,6 +14,7 @@ import {
   type Resource,
 } from '../../domain/resource/resource.js'
 import {joinProse, prose, sentences, type Prose} from '../../domain/text/advice.js'
+import {shareAdvice} from '../../domain/text/shared-advice.js'
 import {asRecord} from '../../domain/unknown-value.js'
 import type {Assessment, Comparison, Refusal} from './kind.js'
 import {resourceKindOf} from './stages.js'
@@ -134,14 +135,19 @@ export function refusalFailure(reports: readonly ResourceReport[]): Failure | un
   const details = {problems}
   if (problems.length === 1) return failure(code, lines.join(''), defined({hint: first.hint, details}))
 
-  // A message cannot hold a command, so those hints follow the list.
-  const hints: Prose[] = ['Nothing was changed']
-  for (const [index, {hint, resource}] of problems.entries()) {
-    if (typeof hint === 'string') lines[index] += ` (${hint})`
-    else if (hint !== undefined) hints.push(prose`${resource}: ${hint}`)
+  // A message cannot hold a command, so those hints follow the list, as do those of several problems.
+  const hinted = compact(problems.map(({hint, resource}) => hint !== undefined && ([resource, hint] as const)))
+  const advice = shareAdvice(hinted).filter(({subjects, text}) => typeof text !== 'string' || subjects.length > 1)
+  for (const [index, {hint}] of problems.entries()) {
+    if (typeof hint === 'string' && !advice.some(({text}) => text === hint)) lines[index] += ` (${hint})`
   }
 
-  const hint = hints.length > 2 ? joinProse(hints, '\n') : sentences(...hints)
+  const hints = advice.map(({subjects, text}) => prose`${subjects.join(', ')}: ${text}`)
+  const isForAll = advice.length === 1 && advice[0]?.subjects.length === problems.length
+  const hint =
+    hints.length > 1
+      ? joinProse(['Nothing was changed. To continue:', ...hints], '\n')
+      : sentences('Nothing was changed', isForAll ? advice[0]?.text : hints[0])
   return failure(code, [`${problems.length} problems`, ...lines].join('\n'), {hint, details})
 }
 

@@ -34,6 +34,9 @@ type Sizes = Pick<StorageFacts, 'freeBytes' | 'totalBytes' | 'usedBytes'>
 /** A storage of the cluster. The sizes of a local one are the sums over its nodes; absent if one is unknown. */
 export interface StorageRow extends StorageFacts {
   readonly nodes: readonly string[]
+  /** The `usedFraction` of the fullest node. A sum hides a full node. */
+  readonly maxUsedFraction?: number
+  readonly byNode: readonly Pick<NodeStorageRow, 'node' | 'status' | 'usedFraction' | keyof Sizes>[]
 }
 
 /** A storage on one node. */
@@ -355,6 +358,8 @@ function rowOf(
 ): StorageRow {
   const availableRows = rows.filter(({status}) => status === 'available')
   const status = enabled ? overallAvailability(availableRows.length, rows.length) : 'disabled'
+  const total = figures(shared ? availableRows[0] : sumOf(rows))
+  const fractions = compact((shared ? [total] : rows).map(({usedFraction}) => usedFraction))
   return {
     storage,
     type,
@@ -363,7 +368,9 @@ function rowOf(
     enabled,
     nodes: rows.map(({node}) => node),
     status,
-    ...figures(shared ? availableRows[0] : sumOf(rows)),
+    ...total,
+    ...(fractions.length > 0 && {maxUsedFraction: Math.max(...fractions)}),
+    byNode: rows.map((row) => ({node: row.node, status: row.status, ...figures(row)})),
   }
 }
 

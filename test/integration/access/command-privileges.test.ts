@@ -12,6 +12,9 @@ type Release = keyof typeof RECORDED_PRIVILEGES
 const RECORD = fileURLToPath(new URL('../../../src/domain/access/recorded-privileges.ts', import.meta.url))
 const TRANSCRIPTS = fileURLToPath(new URL('../transcripts/', import.meta.url))
 
+/** The commands of `guest` use the records of `vm`. */
+const hasOwnRecord = (command: string): boolean => !command.startsWith('proxmox guest ')
+
 /** Returns the scenes that run on the demo cluster of a release. */
 const scenesOf = (release: Release): readonly Scene[] =>
   fs
@@ -33,12 +36,12 @@ describe('command privileges', () => {
     it('the privileges of commands match the recording', async function () {
       this.timeout(0)
       const old = recorded('8.4')
-      const isNew = (command: string): boolean => old.every((use) => use.command !== command)
+      const isNew = (command: string): boolean => hasOwnRecord(command) && old.every((use) => use.command !== command)
       const uses = [...old, ...(await recordPrivileges('8.4', scenesOf('8.4'), isNew))]
       write('8.4', uses)
       const newer = recorded('9.2')
       const isMissing = (command: string): boolean =>
-        newer.every((use) => use.command !== command) && isOtherInRelease9(command, uses)
+        hasOwnRecord(command) && newer.every((use) => use.command !== command) && isOtherInRelease9(command, uses)
       write('9.2', [...newer, ...(await recordPrivileges('9.2', scenesOf('9.2'), isMissing))])
     })
   } else {
@@ -48,7 +51,9 @@ describe('command privileges', () => {
       const typed = scenesOf('9.2').flatMap(({text}) =>
         text.split('\n').map((line) => commandIn(line, commands)?.command),
       )
-      const missing = new Set(typed.filter((command) => command !== undefined && !known.has(command)))
+      const missing = new Set(
+        typed.filter((command) => command !== undefined && hasOwnRecord(command) && !known.has(command)),
+      )
       expect([...missing], 'RECORD=1 npx mocha test/integration/access/command-privileges.test.ts').to.deep.equal([])
     })
   }

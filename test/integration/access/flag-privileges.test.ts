@@ -106,13 +106,19 @@ describe('the privileges of flags', () => {
     const listed = new Set(listedFlags())
     const releases = Object.keys(RECORDED_PRIVILEGES)
     const missing = (await proxmoxFlags())
-      .filter((flag) => !listed.has(label(flag)))
+      .filter((flag) => flag.command.split(' ')[0] !== 'guest' && !listed.has(label(flag)))
       .filter((flag) => !releases.every((release) => isRecorded(flag, release)))
       .filter((flag) => !releases.some((release) => hasRule(flag, release)))
       .map(label)
     if (missing.length > 0) {
       expect.fail(`The privileges of these flags are unknown:\n\n${missing.join('\n')}\n\n${INSTRUCTIONS}`)
     }
+  })
+
+  it('a guest command has only flags of its vm command, whose privileges it uses', async () => {
+    const flags = (await proxmoxFlags()).map(label)
+    const ofGuest = flags.filter((flag) => flag.startsWith('guest ')).map((flag) => flag.replace('guest', 'vm'))
+    expect(flags).to.include.members(ofGuest)
   })
 
   it('the list of flags without privileges names only flags that exist', async () => {

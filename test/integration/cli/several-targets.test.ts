@@ -38,7 +38,7 @@ const WORDS: Readonly<Record<string, readonly string[]>> = {
 
 /** Commands whose words belong to one thing, and those that other tests cover, because they need more than a cluster. */
 const OTHERS =
-  /^proxmox:((vm|lxc):ssh|ha:rule:create|job:(create|set)|pool:(add|remove)|storage:set|export)$|^autopilot:(ack|ignore|remove|upgrade-nodes)$/
+  /^proxmox:((guest|vm|lxc):ssh|ha:rule:create|job:(create|set)|pool:(add|remove)|storage:set|export)$|^autopilot:(ack|ignore|remove|upgrade-nodes)$/
 
 interface Document {
   readonly results?: readonly {readonly target: string; readonly ok: boolean; readonly dryRun?: true}[]

@@ -185,8 +185,8 @@ describe('usable new guests', () => {
     ['lxc create web debian-12 --start', 'lxc ssh web'],
   ] as const) {
     it(`${line} suggests ${next ?? 'no command'}, and does not explain the placement`, async () => {
-      const {stderr} = await homelab.run(`${line} --json`)
-      expect(/next: homelab proxmox (.*)/.exec(stderr)?.[1]).to.equal(next)
+      const {stderr} = await homelab.run(line, {env: {TERM: 'dumb'}, terminalWidth: 200})
+      expect(/next:\s+homelab proxmox (.*)/.exec(stderr)?.[1]).to.equal(next)
       expect(stderr).not.to.contain('most free memory')
     })
   }

@@ -211,10 +211,12 @@ describe('power of several guests', () => {
     startup(100, 'order=1,up=600')
     expect((await homelab.json('vm start db scratch --yes')).summary).to.deep.equal({ok: 2, failed: 0})
     const configs = () => homelab.cluster.requests.filter(({path}) => path.endsWith('/config')).length
-    expect(configs()).to.equal(2)
+    // A start also reads each configuration afterwards, for the address.
+    expect(configs()).to.equal(4)
     await homelab.json('vm stop db scratch --no-order --yes')
+    expect(configs()).to.equal(4)
     await homelab.json('vm start db --yes')
-    expect(configs()).to.equal(2)
+    expect(configs()).to.equal(5)
   })
 
   it('begins no later group after a failure with --fail-fast', async () => {

@@ -32,6 +32,7 @@ describe('searching the help for an unknown word', () => {
     'backup restore --name': 'backup restore --as',
     'backup restore --new': 'backup restore --as',
     'node certs': 'node certificates',
+    'cluster shutdown --except': 'cluster shutdown --keep',
     ansible: 'inventory',
   })) {
     it(`"${typed}" finds "${first}" first`, () => {
@@ -98,6 +99,18 @@ describe('searching the help for an unknown word', () => {
     expect(stderr).to.include('matches:\n  homelab autopilot edit\n  # backup.retention: ')
     expect(searchConfigKeys(index, {known: ['vm'], unknown: 'retention'})).to.deep.equal([])
   })
+
+  for (const [line, answer] of Object.entries({
+    'vm cp file web:/tmp': /vm file push.*vm file pull/s,
+    'vm wait web --cloud-init': /did you mean --for cloud-init\?/,
+    'backup run web --suspend': /did you mean --mode suspend\?/,
+    'vm list --locked': /did you mean --columns name,lock /,
+    'lxc set dns --nesting': /lxc set NAME features=nesting=1/,
+  })) {
+    it(`the error of "${line}" names the answer`, async () => {
+      expect((await runCommand(line.split(' '))).stderr).to.match(answer)
+    })
+  }
 
   it('a hidden command never matches', () => {
     expect(search('lxc suspended').join('\n')).not.to.match(/lxc (suspend|resume)/)

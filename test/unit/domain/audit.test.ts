@@ -569,11 +569,15 @@ describe('the rules of the backup audit', () => {
     'no-job:101': ['problem', 'ok'],
     'no-job:101:not in any backup job': ['problem', 'ok'],
     'no-job:101:another reason': ['problem', 'problem'],
+    'no-job:w*': ['ok', 'problem'],
+    'no-job:*': ['ok', 'ok'],
+    'no-job:tag=lab': ['problem', 'ok'],
+    'no-job:tag=': ['problem', 'problem'],
     'same-node': ['problem', 'problem'],
   })) {
     it(`ignores ${rule}`, () => {
       const ignore = [expectOk(parseIgnoreRule(rule))]
-      const {guests, ignored} = audit({...noJob, guests: [{}, {name: 'db'}], options: {ignore}})
+      const {guests, ignored} = audit({...noJob, guests: [{}, {name: 'db', tags: ['lab']}], options: {ignore}})
       expect(guests.map(({state}) => state)).to.deep.equal(states)
       expect(ignored).to.have.length(states.includes('ok') ? 1 : 0)
     })

@@ -7,13 +7,22 @@ import {ScanBatch} from '../../../autopilot/backup/scan.js'
 import {AutopilotCommand, serviceArgs, runFlags} from '../../../autopilot/cli/command.js'
 import {reportSpace, withProblems} from '../../../autopilot/cli/output/findings.js'
 import {BACKUPS, backupPreviewText} from '../../../autopilot/cli/output/runs.js'
+import {lacksAutopilotFile} from '../../../autopilot/config/load.js'
 import {primaryTarget} from '../../../autopilot/core/settings/target.js'
 import {completeBackups} from '../../../autopilot/restore/full-backup.js'
 import {recommendCopyTests} from '../../../autopilot/restore/restore-tests/copy-advice.js'
+import {loadContext} from '../../../cli/connect.js'
 import {dryRunFlag} from '../../../cli/flags.js'
 import {limitHeapGrowth} from '../../../cli/process/heap.js'
-import {homelab, prose} from '../../../domain/text/advice.js'
+import type {Failure} from '../../../domain/failure.js'
+import {findGuestsByName} from '../../../domain/guest.js'
+import {homelab, prose, sentences} from '../../../domain/text/advice.js'
 import {withCreatedAt} from '../../../domain/time/output.js'
+import {GuestService} from '../../../services/lookup/guests.js'
+import {within} from '../../../services/operation/within.js'
+
+/** A cluster that is off must not hold up an error message. */
+const LOOKUP_MS = 3000
 
 export default class AutopilotBackupRun extends AutopilotCommand {
   static override summary = 'Back up services and verify the backups.'
@@ -45,6 +54,8 @@ export default class AutopilotBackupRun extends AutopilotCommand {
   protected override readonly needsLinux = 'backup'
   protected override readonly runsAtLowPriority = true
   protected override readonly memoryFallbackNote = 'backups are made, but not recorded, and old ones are kept'
+  /** The typed names, until they are known to be services. */
+  private unresolved: readonly string[] = []
 
   async run() {
     const {argv, flags} = await this.parse(AutopilotBackupRun)
@@ -55,7 +66,10 @@ export default class AutopilotBackupRun extends AutopilotCommand {
       })
     }
 
-    const services = await this.storedServices(argv as string[])
+    this.unresolved = argv as string[]
+    const services = await this.storedServices(this.unresolved)
+    this.unresolved = []
+
     const autopilot = await this.open(flags['dry-run'] ? 'read' : 'create')
     if (flags['dry-run']) {
       const targets = services.map((service) => primaryTarget(autopilot.settings, service))
@@ -91,5 +105,23 @@ export default class AutopilotBackupRun extends AutopilotCommand {
       const {results, run} = withProblems(copied)
       return {run, results: [...results, ...copied.failedCopies]}
     })
+  }
+
+  /** Names the other backup command if all names of a failed lookup are guests of the cluster. */
+  protected override async improveHint(failed: Failure): Promise<Failure> {
+    const names = this.unresolved
+    const isUnknown = () => failed.kind === 'not-found' || lacksAutopilotFile(this.environment, this.file)
+    if (names.length === 0 || !isUnknown() || !(await this.areGuests(names))) return failed
+
+    const other = prose`To back up a guest without the autopilot: ${homelab`proxmox backup run ${names}`}`
+    return {...failed, hint: sentences(failed.hint, other)}
+  }
+
+  private async areGuests(names: readonly string[]): Promise<boolean> {
+    const found = loadContext(this.environment, this.globals.context, () => {})
+      .andThen((context) => this.tryConnection(context))
+      .andThen((connection) => this.createPve(connection).service(GuestService).list(undefined))
+    const guests = await within(found, LOOKUP_MS).unwrapOr([])
+    return names.every((name) => findGuestsByName(guests, name).length > 0)
   }
 }

@@ -1,10 +1,9 @@
 import {Args, Flags} from '@oclif/core'
-import {Result} from 'neverthrow'
+import {ignoreFlag} from '../../../cli/audit/ignore-flag.js'
 import {auditOutput, auditView, type AuditOutput} from '../../../cli/audit/text.js'
 import {TestFiles} from '../../../cli/backup-test/history.js'
 import {BaseCommand} from '../../../cli/base-command.js'
 import {allContextsFlag, durationFlag, ageFlag, listFlags, selectorFlag} from '../../../cli/flags.js'
-import {parseIgnoreRule} from '../../../domain/audit/ignore.js'
 import {defined} from '../../../domain/defined.js'
 import {EXIT_CODES} from '../../../domain/failure.js'
 import {BackupAuditService} from '../../../services/audit/audit.js'
@@ -27,6 +26,7 @@ To silence a finding for good, list it under audit.ignore in the cluster's conte
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> -l tag=production --max-age 26h',
     '<%= config.bin %> <%= command.id %> --ignore disk-excluded:media --ignore key-only-on-nodes',
+    '<%= config.bin %> <%= command.id %> --ignore no-job:tag=lab',
     {
       description: 'Print the commands that fix the findings',
       command: '<%= config.bin %> <%= command.id %> --jq ".findings[].fix // empty"',
@@ -36,12 +36,7 @@ To silence a finding for good, list it under audit.ignore in the cluster's conte
   static override flags = {
     ...listFlags,
     ...selectorFlag,
-    ignore: Flags.string({
-      description: 'Silence a finding that is intended, for all guests or for one; repeatable.',
-      helpValue: 'CODE[:GUEST]',
-      multiple: true,
-      multipleNonGreedy: true,
-    }),
+    ...ignoreFlag,
     'max-age': ageFlag({
       description: 'Also require a backup within this duration, e.g. 26h, whatever the jobs say.',
     }),
@@ -53,7 +48,6 @@ To silence a finding for good, list it under audit.ignore in the cluster's conte
   async run(): Promise<AuditOutput> {
     const {argv, flags} = await this.parse(BackupAudit)
     const {auditIgnore = [], endpoints} = await this.settings()
-    const ignore = this.unwrap(Result.combine((flags.ignore ?? []).map(parseIgnoreRule)))
     const vmids = await this.chosenVmids(argv as string[], flags.selector ?? [], flags.templates)
     const service = await this.use(BackupAuditService)
     this.progress.start('audit the backups')
@@ -62,7 +56,7 @@ To silence a finding for good, list it under audit.ignore in the cluster's conte
     const report = await this.unwrap(
       service.audit({
         ...defined({vmids, maxAgeMs: flags['max-age'], timeoutMs: flags.timeout}),
-        ignore: [...auditIgnore, ...ignore],
+        ignore: [...auditIgnore, ...(flags.ignore ?? [])],
         waivers: async (facts) => {
           const {configuredWaivers} = await import('../../../autopilot/cli/audit-waivers.js')
           return configuredWaivers(this, endpoints, facts)

@@ -20,6 +20,7 @@ import {notesTemplate} from '../../../domain/backup/backup.js'
 import {defined} from '../../../domain/defined.js'
 import type {Failure} from '../../../domain/failure.js'
 import type {Guest} from '../../../domain/guest.js'
+import {homelab, prose} from '../../../domain/text/advice.js'
 import {BackupStorages} from '../../../services/backup/choose-storage.js'
 import type {BackupRequest} from '../../../services/backup/send.js'
 import {GuestService} from '../../../services/lookup/guests.js'
@@ -114,6 +115,16 @@ The exit code is 12 if the command cannot tell whether a backup started.`
   protected override async questions({argv, flags}: Typed): Promise<readonly Question[]> {
     const hasGuests = argv.length > 0 || isSelection(flags) || flags['pool'] !== undefined
     return hasGuests ? [] : [{key: 'guest', ask: 'Which guest?'}]
+  }
+
+  /** Names the other backup command if the autopilot has a service with the name of a missing guest. */
+  protected override async improveHint(failed: Failure): Promise<Failure> {
+    const name = failed.details?.name
+    if (failed.kind !== 'not-found' || typeof name !== 'string') return failed
+
+    const {hasService} = await import('../../../autopilot/cli/audit-waivers.js')
+    if (!(await hasService(this, name))) return failed
+    return {...failed, hint: prose`The autopilot has a service of that name: ${homelab`autopilot backup run ${name}`}`}
   }
 
   /** Chooses a storage for the guest and prints the choice, unless `--storage` names one. */

@@ -115,8 +115,7 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed, o
 
         const reason = test.result === 'booted' ? '' : `: ${test.reason}`
         const result = oneLine(`${guestLabel(test)}: ${test.result}${reason}`)
-        if (this.runtime.stderr.isTTY) this.note(result)
-        else this.progress.update(result)
+        if (this.runtime.stderr.isTTY || this.progress.isLog) this.note(result)
       },
     })
   }

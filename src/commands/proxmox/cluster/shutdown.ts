@@ -33,7 +33,8 @@ export default class ClusterShutdownCommand extends BaseCommand {
         "Time for each guest to shut down before it is powered off. Overrides the guest's own setting. Default: the guest's configured shutdown timeout, or 60s.",
     }),
     keep: Flags.string({
-      description: 'Leave this guest running until its node shuts down, e.g. a router. Can be repeated.',
+      description:
+        'Stop all guests except this one, e.g. a router, which runs until its node shuts down. Can be repeated.',
       helpValue: 'GUEST',
       multiple: true,
       multipleNonGreedy: true,
@@ -46,6 +47,7 @@ export default class ClusterShutdownCommand extends BaseCommand {
 
   /** `cluster start` reverts the changes to HA, and recording them would cost battery time. */
   protected override readonly isRecorded = false
+  protected override readonly logsSteps = true
 
   async run() {
     const {flags} = await this.parse(ClusterShutdownCommand)

@@ -33,6 +33,8 @@ export default class ClusterStartCommand extends BaseCommand {
   /** Undoing the changes to HA would turn it off again. */
   protected override readonly isRecorded = false
 
+  protected override readonly logsSteps = true
+
   async run() {
     const {flags} = await this.parse(ClusterStartCommand)
     const file = await recordFileOf(this)

@@ -54,6 +54,8 @@ export default class StorageDrain extends BaseCommand {
     }),
   }
 
+  protected override readonly logsSteps = true
+
   override async run() {
     const {args, flags: given} = await this.parse(StorageDrain)
     const flags = {...given, timeout: given.timeout ?? DAY_MS}

@@ -3,7 +3,10 @@ import type {FlagValues} from '../../../cli/list-command.js'
 import {execFlags, GuestExecCommand, SEVERAL_GUESTS_HELP} from '../../../cli/shell/exec-command.js'
 import type {Guest} from '../../../domain/guest.js'
 import {LIMITS} from '../../../domain/limits.js'
+import {awakeTime} from '../../../domain/time/clock.js'
 import {AgentService} from '../../../services/shell/agent.js'
+
+const SLOW_MS = 5000
 
 const vmExecFlags = {
   ...execFlags,
@@ -37,10 +40,26 @@ After Ctrl-C or a timeout, your command keeps running in the VM and homelab prin
 
   static override flags = vmExecFlags
 
+  private hasExplained = false
+
   protected async execute(vm: Guest, command: readonly string[], flags: Flags) {
     const agent = await this.use(AgentService)
     const input = this.sharedInput ?? (await this.stdinBytes(flags, LIMITS.agentInputBytes))
     const request = {command, ...(input !== undefined && {input})}
-    return agent.exec(vm, request, this.waitOptions(flags))
+    const options = this.waitOptions(flags)
+    const slowAtMs = awakeTime(this.runtime) + SLOW_MS
+    const onAnswer: typeof options.onAnswer = (wait, lost) => {
+      options.onAnswer?.(wait, lost)
+      if (awakeTime(this.runtime) >= slowAtMs) this.explainSilence()
+    }
+
+    return agent.exec(vm, request, {...options, onAnswer})
+  }
+
+  private explainSilence(): void {
+    if (this.hasExplained) return
+
+    this.hasExplained = true
+    this.note('still running; the output comes at the end, and "vm ssh" would show it live')
   }
 }

@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import {asRelativeTime, asShortShare} from '../../../../src/cli/output/human.js'
 import {render, type RenderOptions, stateColors} from '../../../../src/cli/output/render.js'
-import {hiddenColumnsLine, renderFields, renderTable} from '../../../../src/cli/output/table.js'
+import {renderFields, renderTable} from '../../../../src/cli/output/table.js'
 import {printable, truncate, truncateMiddle} from '../../../../src/cli/output/text-width.js'
 import {expectOk} from '../../../helpers/result.js'
 
@@ -13,10 +13,12 @@ describe('ranks and short forms', () => {
   const table = async (more: Partial<RenderOptions>) =>
     expectOk(await render(rows, {columns}, {...options, nowMs: 0, ...more}))
 
-  it('a terminal keeps the more important column, and names the other in a dim line', async () => {
-    expect(await table({terminalWidth: 40, colored: true})).to.contain(
-      'n  short\n\u001B[2mHidden columns: MINOR (use -o wide)\u001B[22m\n',
-    )
+  it('a terminal keeps the more important column, and does not mention the other', async () => {
+    expect(await table({terminalWidth: 40})).to.match(/^NAME +MAJOR\nn+  short\n$/)
+  })
+
+  it('a terminal keeps the column that the rows are sorted by', async () => {
+    expect(await table({terminalWidth: 40, sort: 'minor:desc'})).to.match(/^NAME +MINOR\n/)
   })
 
   it('pipes, --wide and --columns get all columns in their long forms', async () => {
@@ -27,12 +29,6 @@ describe('ranks and short forms', () => {
     ]) {
       expect(await table(more)).to.match(/n +1 +2\n$/)
     }
-  })
-
-  it('the note about hidden columns stays on one line', () => {
-    expect(hiddenColumnsLine(['NOTES', 'VOLUME', 'STORAGE'], 50)).to.equal(
-      'Hidden columns: NOTES and 2 more (use -o wide)',
-    )
   })
 
   it('short forms use one unit', () => {

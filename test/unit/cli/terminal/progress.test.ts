@@ -38,7 +38,7 @@ describe('progress', () => {
     return written.join('')
   }
 
-  it('a quick command prints only notes without a terminal', () => {
+  it('a command prints only notes without a terminal', () => {
     expect(everything(false, false, {isTTY: false})).to.equal('on pve1\n')
   })
 
@@ -82,29 +82,19 @@ describe('progress of long work without a terminal', () => {
     progress.stop()
     progress.start('clone')
     clock.tick(70_000)
-    expect(written).to.deep.equal([
-      'download (0s elapsed)\n',
-      'boot (20s elapsed)\n',
-      'boot (1m 20s elapsed)\n',
-      'clone\n',
-    ])
+    expect(written).to.deep.equal(['download (0s elapsed)\n', 'boot (20s elapsed)\n', 'boot (1m 20s elapsed)\n'])
   })
 
-  it('the steps so far are printed after five seconds, and later steps at once', () => {
+  it('a slow command prints no steps either', () => {
     const {progress, written} = setUp()
     progress.start('test')
-    progress.update('restore')
-    clock.tick(4000)
-    expect(written).to.deep.equal([])
-    clock.tick(1000)
-    expect(written).to.deep.equal(['test\n', 'restore\n'])
+    clock.tick(600_000)
     progress.update('boot')
-    expect(written.at(-1)).to.equal('boot\n')
+    expect(written).to.deep.equal([])
   })
 
   it('parallel steps are printed once each, without percentages or byte counts', () => {
-    const {progress, written} = setUp()
-    clock.tick(5000)
+    const {progress, written} = setUp({logsSteps: true})
     for (const bytes of [1, 2, 3]) {
       for (const name of ['a', 'b']) progress.update(`upload ${name}`, bytes / 3, `${bytes} B`)
     }
@@ -114,7 +104,7 @@ describe('progress of long work without a terminal', () => {
 
   for (const option of ['quiet', 'hasOwnLog']) {
     it(`long work prints no steps with ${option}`, () => {
-      const {progress, written} = setUp({[option]: true})
+      const {progress, written} = setUp({[option]: true, logsSteps: true})
       progress.start('restore')
       clock.tick(60_000)
       expect(written).to.deep.equal([])

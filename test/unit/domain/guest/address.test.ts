@@ -161,3 +161,22 @@ describe('chooseAddresses', () => {
     )
   })
 })
+
+describe('several addresses on one interface', () => {
+  const order = (ipconfig0: string, addresses: string[]) => {
+    const nics = parseNics('qemu', {net0: config.net0, ipconfig0})
+    return chooseAddresses([{name: 'eth0', mac: 'BC:24:11:00:00:01', addresses}], nics, 'agent').map(
+      ({address}) => address,
+    )
+  }
+
+  it('the address in the settings comes first, even as a /32 or in another spelling', () => {
+    expect(order('ip=192.0.2.5/24', ['192.0.2.9/24', '192.0.2.5/24'])[0]).to.equal('192.0.2.5')
+    expect(order('ip=192.0.2.5/32', ['192.0.2.9/24', '192.0.2.5/32'])[0]).to.equal('192.0.2.5')
+    expect(order('ip6=2001:DB8:0::5/64', ['2001:db8::9/64', '2001:db8::5/64'])[0]).to.equal('2001:db8::5')
+  })
+
+  it('a floating /32 comes after an address from DHCP', () => {
+    expect(order('ip=dhcp', ['192.0.2.79/32', '192.0.2.80/24'])).to.deep.equal(['192.0.2.80', '192.0.2.79'])
+  })
+})

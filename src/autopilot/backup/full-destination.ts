@@ -59,9 +59,9 @@ export function writeOrList(
 function listFiles(fileSet: FileSet): ResultAsync<FileTable, Failure> {
   const table = new FileTable()
   const listed = fileSet.list(({modifiedAt, path, sizeBytes}) => {
-    if (modifiedAt !== undefined) table.add({path: toText(path), type: 'file', sizeBytes, modifiedAt})
+    if (modifiedAt !== undefined) table.addListed({path: toText(path), type: 'file', sizeBytes, modifiedAt})
   })
-  return listed.map(() => table)
+  return listed.map(() => table.finish())
 }
 
 function withNote(failed: Failure, note: string): Failure {

@@ -223,13 +223,13 @@ export function readTable(
     onStart: () => (table = new FileTable(store)),
     select(file) {
       collect()
-      table.add(file)
+      table.addListed(file)
       return undefined
     },
   }
   return read(query).map((unselected) => {
-    for (const file of unselected) table.add(file)
-    return table
+    for (const file of unselected) table.addListed(file)
+    return table.finish()
   })
 }
 

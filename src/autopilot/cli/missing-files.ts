@@ -95,6 +95,6 @@ export function planMissing(
   return planned.map((plan) => ({order, plan, missing: plan.missing!}))
 }
 
-function isEmpty({folders, problems}: MissingFiles): boolean {
-  return folders.length + problems.length === 0
+function isEmpty({folders, problems, unknown = 0}: MissingFiles): boolean {
+  return folders.length + problems.length + unknown === 0
 }

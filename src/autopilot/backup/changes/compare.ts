@@ -1,5 +1,6 @@
 import type {FileEntry} from '../../core/state/catalog-records.js'
 import {findStores, storeOf, StoreSizes} from '../../core/stores.js'
+import {isNumbered} from './equal-names.js'
 import type {FileTable} from './file-table.js'
 import {withoutHousekeeping} from './housekeeping.js'
 import {type IndexedBackup, type Loss, LOSS_KINDS} from './loss.js'
@@ -58,7 +59,7 @@ export function compareBackups(earlier: IndexedBackup, current: IndexedBackup, o
   const isKept = (before: FileEntry | undefined, after: FileEntry | undefined): boolean => {
     if (before === undefined || after === undefined) return false
     if (after.type === 'link') return true
-    if (modified === undefined || haveChecksums(before, after)) return isSame(before, after)
+    if (modified === undefined || haveChecksums(before, after) || isNumbered(before.path)) return isSame(before, after)
     return !modified.has(before.path) && before.sizeBytes === after.sizeBytes
   }
 

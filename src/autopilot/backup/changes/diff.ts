@@ -4,6 +4,7 @@ import {defined} from '../../../domain/defined.js'
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {FileEntry} from '../../core/state/catalog-records.js'
+import {isNumbered, withoutNumber} from './equal-names.js'
 import type {FileTable} from './file-table.js'
 import {parentOf} from './paths.js'
 
@@ -46,7 +47,7 @@ export function differs(a: FileEntry, b: FileEntry, modified?: ReadonlySet<strin
   if (a.type !== b.type || a.sizeBytes !== b.sizeBytes) return true
   if (a.sha256 !== undefined && b.sha256 !== undefined) return a.sha256 !== b.sha256
 
-  const isCompared = a.type === 'file' && a.sha256 === undefined && b.sha256 === undefined
+  const isCompared = a.type === 'file' && a.sha256 === undefined && b.sha256 === undefined && !isNumbered(a.path)
   return isCompared && modified !== undefined ? modified.has(a.path) : a.modifiedAt !== b.modifiedAt
 }
 
@@ -66,14 +67,18 @@ export function* changesBetween(
     const {path, sizeBytes} = file
     const previous = before.get(path)
     if (previous === undefined) {
-      yield {change: 'added', path, ...defined({sizeBytes})}
+      yield {change: 'added', path: withoutNumber(path), ...defined({sizeBytes})}
     } else if (differs(previous, file, modified)) {
-      yield {change: 'changed', path, ...defined({sizeBytes, previousSizeBytes: previous.sizeBytes})}
+      yield {
+        change: 'changed',
+        path: withoutNumber(path),
+        ...defined({sizeBytes, previousSizeBytes: previous.sizeBytes}),
+      }
     }
   }
 
   for (const {path, sizeBytes} of before.all()) {
-    if (after.get(path) === undefined) yield {change: 'deleted', path, ...defined({sizeBytes})}
+    if (after.get(path) === undefined) yield {change: 'deleted', path: withoutNumber(path), ...defined({sizeBytes})}
   }
 }
 

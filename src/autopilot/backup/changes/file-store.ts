@@ -1,5 +1,6 @@
 import {createHash} from 'node:crypto'
 import type {FileEntry} from '../../core/state/catalog-records.js'
+import {EqualNames} from './equal-names.js'
 
 /** Byte offsets of the fields in the binary record that stores one file's metadata. */
 const SIZE = 0
@@ -32,6 +33,7 @@ export class FileStore {
   readonly #latestRows: number[] = []
   readonly #pages: Page[] = []
   #lastId = -1
+  readonly equalNames = new EqualNames()
   rowCount = 0
 
   get pathCount(): number {

@@ -1,3 +1,4 @@
+import {isPlainName} from '../../core/programs/file-names.js'
 import type {FileEntry} from '../../core/state/catalog-records.js'
 import {FileStore} from './file-store.js'
 import {RowSelection} from './selection.js'
@@ -16,6 +17,8 @@ export class FileTable implements Iterable<FileEntry> {
    * Maps a path ID to the file's index in `#fileRows`, plus 1. Zero means that this table has no file with that path.
    */
   #positions: Int32Array
+  /** The files whose names are not plain, until `finish`. */
+  readonly #pending: FileEntry[] = []
 
   constructor(readonly store = new FileStore()) {
     this.#rows = new Int32Array(store.pathCount)
@@ -31,10 +34,24 @@ export class FileTable implements Iterable<FileEntry> {
     if (entries instanceof FileTable && entries.store === (store ?? entries.store)) return entries
 
     const table = new FileTable(store)
-    for (const entry of entries) table.add(entry)
-    return table
+    for (const entry of entries) table.addListed(entry)
+    return table.finish()
   }
 
+  /** Adds an entry of a file list. Call `finish` after the last one. */
+  addListed(entry: FileEntry): void {
+    if (isPlainName(entry.path) || entry.type === 'directory') this.add(entry)
+    else this.#pending.push(entry)
+  }
+
+  finish(): this {
+    if (this.#pending.length === 0) return this
+
+    for (const entry of this.store.equalNames.rename(this.#pending.splice(0))) this.add(entry)
+    return this
+  }
+
+  /** Adds an entry under exactly its path, such as one of another table. */
   add(entry: FileEntry): void {
     const row = this.store.add(entry)
     this.#rows = withValue(this.#rows, this.#rowCount++, row)

@@ -1,5 +1,6 @@
 import {compact} from '../../../domain/compact.js'
-import {isWithin, overlaps} from '../../core/programs/paths.js'
+import {mayBeWithin} from '../../core/programs/file-names.js'
+import {overlaps} from '../../core/programs/paths.js'
 import type {FileEntry, StoredFinding} from '../../core/state/catalog-records.js'
 import {compareBackups, type Comparison, contains, hasContents, isLossOfFile} from './compare.js'
 import type {InspectionContext} from './context.js'
@@ -34,7 +35,7 @@ function holdsOnlyDamage(notice: StoredFinding, ended: readonly StoredFinding[],
     if (held === undefined) return false
 
     const damageTests = ended.map((earlier) => damageTest(earlier, held.earlier, context))
-    const losses = held.losses.filter(({file}) => isWithin(file.path, tree))
+    const losses = held.losses.filter(({file}) => mayBeWithin(file.path, tree))
     const others = losses.filter(({file}) => !damageTests.some((isDamaged) => isDamaged(file)))
     return others.length < MIN_FILES && others.length * 3 < losses.length
   })
@@ -50,7 +51,7 @@ function damageTest(
   const backups = compact(holds.filter(({time}) => time < later.time).map((hold) => comparisonWith(hold)?.earlier))
   return ({modifiedAt = 0, path}) => {
     // A version that was written after the report may be the user's work.
-    if (!isWithin(path, tree) || modifiedAt * 1000 > openedAt) return false
+    if (!mayBeWithin(path, tree) || modifiedAt * 1000 > openedAt) return false
 
     const unsuffixed = withoutSuffix(path)
     return backups.some(({files}) => files.has(path) || (files.has(unsuffixed) && !later.files.has(unsuffixed)))
@@ -73,9 +74,9 @@ function hasFilesOf(held: Comparison, {code, subject}: StoredFinding, context: I
   const {isRestored, isSkipped, previous} = context
   const tree = pathOfSubject(subject)
   const files = held.earlier.files.filter(
-    (file) => isWithin(file.path, tree) && hasContents(file) && !isSkipped(file.path),
+    (file) => mayBeWithin(file.path, tree) && hasContents(file) && !isSkipped(file.path),
   )
-  const losses = held.losses.filter(({file}) => isWithin(file.path, tree))
+  const losses = held.losses.filter(({file}) => mayBeWithin(file.path, tree))
   const isSmallShare = (count: number) => count === 0 || count * 3 < files.length
 
   // The restore brought everything back, and the usual rules judge what has changed since. But they excuse repeated
@@ -103,18 +104,18 @@ function hasFilesOf(held: Comparison, {code, subject}: StoredFinding, context: I
   if (latest === undefined || code === 'files-corrupted') return false
 
   const before = compareBackups(held.earlier, latest, {isSkipped, written: context.written})
-  return before.losses.some(({file}) => isWithin(file.path, tree) && !inUse.has(file.path))
+  return before.losses.some(({file}) => mayBeWithin(file.path, tree) && !inUse.has(file.path))
 }
 
 /** True if a store in a folder lacks files of a held backup, and none came back. Its new files do not replace them. */
 function hasOnlyRegrown(held: Comparison, tree: string, context: InspectionContext): boolean {
-  const isHere = ({file}: Loss) => isWithin(file.path, tree)
+  const isHere = ({file}: Loss) => mayBeWithin(file.path, tree)
   if (held.lossesWithTidied.filter(isHere).length === held.losses.filter(isHere).length) return false
   if (context.restores.some(({path}) => overlaps(tree, path))) return false
 
   const latest = previousFiles(context)
   const isBack = (file: FileEntry) => latest !== undefined && !contains(latest, file) && held.hasSameContents(file)
-  return !held.earlier.files.values().some((file) => isWithin(file.path, tree) && hasContents(file) && isBack(file))
+  return !held.earlier.files.values().some((file) => mayBeWithin(file.path, tree) && hasContents(file) && isBack(file))
 }
 
 /**
@@ -153,7 +154,7 @@ export function repairTest(
     return isResolved || (tookItsPlace && hasSameContents(original))
   }
 
-  return (path) => isWithin(path, tree) && comparisons.some((comparison) => isRepaired(path, comparison))
+  return (path) => mayBeWithin(path, tree) && comparisons.some((comparison) => isRepaired(path, comparison))
 }
 
 function previousFiles({comparisonWith, previous}: InspectionContext): IndexedBackup | undefined {

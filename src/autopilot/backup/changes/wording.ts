@@ -2,6 +2,7 @@ import {homelab, type Advice} from '../../../domain/text/advice.js'
 import type {Hold} from '../../core/state/catalog-records.js'
 import {shortBackupId} from '../catalog/selection.js'
 import type {InspectionContext} from './context.js'
+import {withoutNumber} from './equal-names.js'
 
 const MAX_QUOTED_LENGTH = 160
 const SINCE = ' since '
@@ -18,7 +19,7 @@ export function quoted(text: string, maxLength = MAX_QUOTED_LENGTH): string {
  * punctuation is put in double quotes. A colon before a space becomes `?`, because `: ` introduces suggested commands.
  */
 export function quotedPath(path: string): string {
-  const name = quoted(path)
+  const name = quoted(withoutNumber(path))
   return /[.:!?]\s|[";|&$`]/.test(name) ? `"${name.replaceAll(/"|:(?=\s)/g, '?')}"` : name
 }
 

@@ -1,5 +1,5 @@
+import {decodeUtf8, isPlainName, type ByteString} from '../programs/file-names.js'
 import {recordBatches, type Chunks} from '../programs/streams.js'
-import {toText, type ByteString} from '../programs/tar-format.js'
 
 /** Tells whether a reader of a file list has any use for the file at an absolute path. */
 export interface PathTest {
@@ -25,9 +25,7 @@ export async function* fileLines(chunks: Chunks, isWanted?: PathTest): AsyncGene
   const {folders} = isWanted
   // A name that is not valid UTF-8 has other bytes in the list than in its text.
   const isSearchable =
-    folders !== undefined &&
-    folders.length <= MAX_SEARCHED_FOLDERS &&
-    !folders.some((folder) => folder.includes('\uFFFD'))
+    folders !== undefined && folders.length <= MAX_SEARCHED_FOLDERS && folders.every((folder) => isPlainName(folder))
   const relevant = isSearchable ? linesAround(chunks, [...folders, '\\', INODE]) : chunks
   for await (const lines of recordBatches(relevant, '\n')) yield lines.filter((line) => mayBeWanted(line, isWanted))
 }
@@ -45,9 +43,9 @@ async function* linesAround(chunks: Chunks, texts: readonly string[]): Chunks {
 function mayBeWanted(line: ByteString, isWanted: PathTest): boolean {
   if (!line.startsWith(PATH_START)) return true
 
-  const path = line.slice(PATH_START.length, line.indexOf('"', PATH_START.length))
+  const path = decodeUtf8(line.slice(PATH_START.length, line.indexOf('"', PATH_START.length)))
   const hasEscapes = path.includes('\\')
-  if (hasEscapes || isWanted(toText(path))) return true
+  if (hasEscapes || !isPlainName(path) || isWanted(path)) return true
 
   // The first name of a hard-linked file decides how its other names are listed.
   return line.includes(INODE)

@@ -161,6 +161,8 @@ export interface MissingFiles {
   readonly differing: number
   /** Number of files that do not come back, because they exist at another path. */
   readonly moved?: number
+  /** Only in a plan: the number of files that may be missing, because the file list lacks their exact names. */
+  readonly unknown?: number
   /** Describes the requested data that is missing but does not come back, such as a database. */
   readonly problems: readonly Prose[]
   /** Describes the stores that were left alone, because they lack only files that they have replaced. */
@@ -193,6 +195,8 @@ export interface RestoreRequest extends BackupData, RestoreTarget {
   readonly isResumed: boolean
   /** True if the plan of an in-place restore should name the files that would change, which takes a scan. */
   readonly listsChanges?: boolean
+  /** Formats a time in the plan. Default: in this machine's time zone. */
+  readonly timeText?: ((timeMs: number) => string) | undefined
 }
 
 /** The fields of `--dry-run`. Each platform has some of them, and Proxmox VE has those of `backup restore`. */

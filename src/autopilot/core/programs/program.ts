@@ -409,12 +409,16 @@ export class Programs {
    */
   async run(
     program: Program,
-    {accepted, input = '', ...use}: OutputUse & {readonly accepted?: readonly number[]; readonly input?: string} = {},
+    {
+      accepted,
+      input = '',
+      ...use
+    }: OutputUse & {readonly accepted?: readonly number[]; readonly input?: Buffer | string} = {},
   ): Promise<Result<string, Failure>> {
     const simulated = this.simulation()
     if (simulated !== undefined && program.host !== undefined) {
       const {host} = parseSshAddress(program.host.destination)
-      const result = await simulated.run({host, words: [program.command, ...program.args], input: [input]})
+      const result = await simulated.run({host, words: [program.command, ...program.args], input: [input.toString()]})
       return result.andThen(({exitCode, stderr, stdout}) => {
         const end = {code: exitCode, stderr: Buffer.from(stderr).toString().trimEnd(), notFound: false}
         const failed = failureOfProgram(program, end, accepted)

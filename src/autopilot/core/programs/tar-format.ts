@@ -1,6 +1,9 @@
 import {DamagedArchiveError} from '../../../domain/backup/damage.js'
 import {dictionary} from '../../../domain/dictionary.js'
+import {decodeUtf8, toBytes, toText, type ByteString} from './file-names.js'
 import type {Chunks} from './streams.js'
+
+export {toBytes, toText, type ByteString}
 
 export const BLOCK = 512
 /**
@@ -32,18 +35,8 @@ const TYPES_WITH_CONTENTS = dictionary<string>({'\0': 'file', 0: 'file', 7: 'con
  */
 const EXTENSIONS = 'xgLNK'
 
-/** Bytes as a string with one character per byte (latin1). File names and extended attributes need not be UTF-8. */
-export type ByteString = string
-
-export function toBytes(text: string): ByteString {
-  return Buffer.from(text).toString('latin1')
-}
-
-export function toText(bytes: ByteString): string {
-  return /[\u0080-\u00FF]/.test(bytes) ? Buffer.from(bytes, 'latin1').toString() : bytes
-}
-
 export interface TarHeader {
+  /** Lossy, like the names that Docker prints. `raw` has the bytes. */
   readonly name: string
   /** The entry type: `file`, `directory`, `symlink`, `link` (a hard link), `fifo` and so on. */
   readonly type: string
@@ -211,10 +204,10 @@ function headerOf(data: Buffer, offset: number, {flag, longLink, longName, recor
   const isSparse = records.get('GNU.sparse.major') === '1'
   const link = records.get('linkpath') ?? longLink ?? textAt(data, offset + 157, NAME_BYTES)
   return {
-    name: toText(name),
+    name: decodeUtf8(name),
     raw: {name, link, records},
     type: emptyType ?? TYPES_WITH_CONTENTS[flag] ?? 'unknown',
-    link: toText(link),
+    link: decodeUtf8(link),
     // Prefer the pax `mtime` record, because the header field cannot hold times before 1970 or after 2242.
     modifiedAt: Number(records.get('mtime') ?? numberAt(data, offset + 136, 12)),
     storedBytes: emptyType === undefined ? size : 0,

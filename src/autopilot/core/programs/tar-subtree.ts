@@ -1,3 +1,4 @@
+import {mayBeWithin, toText} from './file-names.js'
 import {isWithin} from './paths.js'
 import type {Chunks} from './streams.js'
 import {BLOCK, padded, TarSplitter, withRecords, type TarHeader} from './tar-format.js'
@@ -23,16 +24,16 @@ export async function* subtreeOf(chunks: Chunks, {outsideLinks = [], path: root}
   const newNames = new Map(outsideLinks.map(({link, stored}) => [stored, link]))
 
   /** Returns the header to write to the filtered tar archive, or undefined to skip the entry. */
-  function select(bytes: Buffer, {link, name, sparseBytes, type}: TarHeader): Buffer | undefined {
-    const file = absoluteName(name)
+  function select(bytes: Buffer, {raw, sparseBytes, type}: TarHeader): Buffer | undefined {
+    const file = absoluteName(toText(raw.name))
     const newName = newNames.get(file)
     if (newName !== undefined) {
       return withRecords(bytes, {[sparseBytes === undefined ? 'path' : 'GNU.sparse.name']: `.${newName}`})
     }
 
-    if (!isWithin(file, root)) return type === 'directory' && isWithin(root, file) ? bytes : undefined
+    if (!mayBeWithin(file, root)) return type === 'directory' && isWithin(root, file) ? bytes : undefined
 
-    const newTarget = type === 'link' ? newNames.get(absoluteName(link)) : undefined
+    const newTarget = type === 'link' ? newNames.get(absoluteName(toText(raw.link))) : undefined
     if (newTarget === undefined) return bytes
     return newTarget === file ? undefined : withRecords(bytes, {linkpath: `.${newTarget}`})
   }

@@ -4,7 +4,7 @@ import {createGunzip, gzipSync} from 'node:zlib'
 import {defined} from '../../../domain/defined.js'
 import {fileCollector, type FileQuery} from '../../core/drivers/destination.js'
 import {fileLines} from '../../core/drivers/file-lines.js'
-import {toText} from '../../core/programs/tar-format.js'
+import {decodeUtf8} from '../../core/programs/file-names.js'
 import {TarListing} from '../../core/programs/tar.js'
 import type {FileEntry} from '../../core/state/catalog-records.js'
 import type {SharedFolder} from '../shared-folder.js'
@@ -84,7 +84,7 @@ export async function readFileList(
   const stored = Readable.from(readSealed(folder, name, seal), {objectMode: false})
   await pipeline(stored, createGunzip({chunkSize: 2 ** 18}), async (chunks: AsyncIterable<Uint8Array>) => {
     for await (const lines of fileLines(chunks, isWanted)) {
-      for (const line of lines) add(fromStoredFile(JSON.parse(toText(line)) as StoredFile))
+      for (const line of lines) add(fromStoredFile(JSON.parse(decodeUtf8(line)) as StoredFile))
     }
   })
   return files

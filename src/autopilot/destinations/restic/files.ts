@@ -6,6 +6,7 @@ import type {Failure} from '../../../domain/failure.js'
 import {ByteReader} from '../../../domain/shell/byte-reader.js'
 import {sinkFailure, type Sink, type SnapshotEntry} from '../../core/drivers/payload.js'
 import {literalPattern} from '../../core/programs/exclude-patterns.js'
+import {decodeUtf8, encodeUtf8, isLossy, replaceInvalid} from '../../core/programs/file-names.js'
 import {parseJson, resticReports} from '../../core/programs/restic-messages.js'
 import {drain, type Chunks} from '../../core/programs/streams.js'
 import {readEntries, type Take, type TarEntry} from '../../core/programs/tar-entries.js'
@@ -16,11 +17,6 @@ import type {Restic} from './restic.js'
 
 /** Maximum number of file names in one restic command. */
 const MAX_NAMES = 2000
-/**
- * Matches a run of U+FFFD characters, which replace invalid UTF-8 in a file name. The length of the run depends on the
- * program that printed the name.
- */
-const INVALID = /\uFFFD+/g
 /**
  * The text that starts each file in the output of `restic find`. It cannot occur inside a JSON string, where the quotes
  * would be escaped.
@@ -79,9 +75,7 @@ export function extractFiles(
   return safeTry(async function* () {
     const restore = ['restore', id, '--target', folder, ...((await restic.isAtLeast(15)) ? ['--sparse'] : [])]
     for (let start = 0; start < paths.length; start += MAX_NAMES) {
-      const patterns = paths
-        .slice(start, start + MAX_NAMES)
-        .map((path) => literalPattern(path).replaceAll(INVALID, '*'))
+      const patterns = paths.slice(start, start + MAX_NAMES).map((path) => replaceInvalid(literalPattern(path), '*'))
       yield* restic.run(paths.includes('/') ? restore : [...restore, ...patterns.map((text) => `--include=${text}`)])
     }
 
@@ -111,7 +105,7 @@ export function readFiles(path: string, onFile: OnFile, commands: Commands): Res
         if (name !== undefined && comparable(node.path) === comparable(name)) return node
 
         const take = node.size === 0 ? takeNothing : undefined
-        await onFile({...node, hasUnknownName: toText(node.path).includes('\uFFFD')}, take)
+        await onFile({...node, hasUnknownName: isLossy(toText(node.path))}, take)
       }
 
       return undefined
@@ -196,7 +190,7 @@ function planPieces(found: readonly Buffer[]): Piece[] {
 }
 
 function comparable(name: string): string {
-  return toText(name).replaceAll(INVALID, '\uFFFD')
+  return replaceInvalid(toText(name), '\uFFFD')
 }
 
 /** Parses the output of `restic find`, which is one line of any length. Throws if it is malformed. */
@@ -216,7 +210,7 @@ function* nodesIn(blocks: readonly Buffer[]): Generator<SnapshotEntry, undefined
 
 /** Parses one file from the output of `restic find`. Returns undefined for a socket, which restic does not restore. */
 function entryOf(json: string): SnapshotEntry | undefined {
-  const node = parseJson(toText(json), nodeSchema)
+  const node = parseJson(decodeUtf8(json), nodeSchema)
   if (node === undefined) throw new Error('restic printed an invalid list of files')
 
   const {ctime, device_id: device, gid = 0, inode, links = 1, linktarget, mode = 0, mtime, size = 0, uid = 0} = node
@@ -225,14 +219,14 @@ function entryOf(json: string): SnapshotEntry | undefined {
 
   const special = MODE_BITS.reduce((bits, [inGo, inPosix]) => (mode & inGo ? bits | inPosix : bits), 0)
   return {
-    path: toBytes(node.path),
+    path: encodeUtf8(node.path),
     type,
     mode: (mode & 0o777) | special,
     uid,
     gid,
     mtime: secondsOf(mtime),
     size: type === 'file' ? size : 0,
-    ...(linktarget !== undefined && {link: toBytes(linktarget)}),
+    ...(linktarget !== undefined && {link: encodeUtf8(linktarget)}),
     // Older versions of restic do not print inode numbers, so identify hard links by their timestamps and link count
     // instead.
     inode: type === 'file' && links > 1 ? `${device} ${inode ?? `${ctime} ${mtime} ${links}`}` : undefined,

@@ -3,6 +3,7 @@ import {failure, type Failure} from '../../../domain/failure.js'
 import {fileCollector, type FileQuery} from '../../core/drivers/destination.js'
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
 import {unreadable, type Payload, type Sink, type Snapshot} from '../../core/drivers/payload.js'
+import {isPlainName, plainPart} from '../../core/programs/file-names.js'
 import {isWithin} from '../../core/programs/paths.js'
 import {namesFileIn, resticReports} from '../../core/programs/restic-messages.js'
 import {measure} from '../../core/programs/streams.js'
@@ -78,7 +79,10 @@ export function listSnapshotFiles(
     if (entry !== undefined) add(entry)
   }
 
-  const listed = listNodes(repository.restic, record.id, onNode, query)
+  // restic takes only plain names. `add` drops the other files of their folder.
+  const {paths = []} = query ?? {}
+  const scope = paths.every(isPlainName) ? query : {paths: paths.map(plainPart)}
+  const listed = listNodes(repository.restic, record.id, onNode, scope)
   return listed.map(() => files).orElse((failed) => explain(reading, failed))
 }
 

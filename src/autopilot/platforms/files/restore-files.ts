@@ -16,6 +16,7 @@ import type {Autopilot} from '../../core/autopilot.js'
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
 import {withCleanup, type Payload} from '../../core/drivers/payload.js'
 import type {RestoreResult, RestoreFailure, RestorePlan, Restorer, RestoreRequest} from '../../core/drivers/restorer.js'
+import {isLossy, plainPart} from '../../core/programs/file-names.js'
 import {isWithin, overlaps} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
 import {checkTar} from '../../core/programs/system.js'
@@ -274,6 +275,12 @@ function checkInPlace(context: Context, request: RestoreRequest): ResultAsync<vo
     const roots = await restorableOf(context).unwrapOr([])
     yield* checkDisks(service.host, roots, programs)
     yield* checkUsualDisks(context, request, roots)
+    if (part !== undefined && undo === undefined && isLossy(part.path)) {
+      return fail('refused', `cannot restore ${part.path} in place: the backup's file list lacks its exact name`, {
+        hint: `Restore the folder ${plainPart(part.path)} instead, or use --to DIR`,
+      })
+    }
+
     const chosen = missing ?? (part === undefined ? [] : [part.path])
     if (chosen.length > 0) {
       const hint = `To restore all of ${service.name}, use --in-place without --path`

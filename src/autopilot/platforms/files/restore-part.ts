@@ -9,6 +9,7 @@ import type {FileQuery} from '../../core/drivers/destination.js'
 import {PackedEntries} from '../../core/drivers/packed-entries.js'
 import {sinkFailure, withCleanup, type Payload, type Stream} from '../../core/drivers/payload.js'
 import type {BackupPart} from '../../core/drivers/restorer.js'
+import {isLossy} from '../../core/programs/file-names.js'
 import {collectGarbage} from '../../core/programs/garbage.js'
 import {isWithin} from '../../core/programs/paths.js'
 import {subtreeOf} from '../../core/programs/tar-subtree.js'
@@ -68,9 +69,7 @@ export function partOf(root: string, listed: Iterable<FileEntry>): BackupPart {
 
     totals.files++
     totals.sizeBytes += sizeBytes
-    // Skip hard links whose name is not valid UTF-8. Such names are garbled in the file list, so the link would be
-    // restored under a wrong name.
-    if (type !== 'link' || file.includes('\uFFFD')) continue
+    if (type !== 'link' || isLossy(file)) continue
     if (!isWithin(absoluteName(link), root)) links.set(absoluteName(link), file)
   }
 

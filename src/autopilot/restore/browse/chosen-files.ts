@@ -7,6 +7,7 @@ import {openBackup} from '../../backup/lookup.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {withCleanup} from '../../core/drivers/payload.js'
 import type {BackupPart} from '../../core/drivers/restorer.js'
+import {fsPath, isLossy, lossyForms, plainPart, toText} from '../../core/programs/file-names.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {Backup} from '../../core/state/catalog-records.js'
 import {confined} from '../../platforms/files/confinement/confinement.js'
@@ -75,20 +76,36 @@ export function planPathRestore(
           return fs.mkdtempSync(path.join(fs.realpathSync(folder), '.homelab-'))
         })
         const restored = extract(payload, {backup, part}, temporary, programs).andThen(() =>
-          tryFiles(`write ${target}`, () => moveOut(temporary, chosen, target)),
+          tryFiles(`write ${target}`, () => moveOut(temporary, exactPath(temporary, chosen), folder)),
         )
-        return withCleanup(restored, () => discardFolder(temporary, programs)).map(() => preview)
+        const result = restored.map((written) => ({...preview, target: written}))
+        return withCleanup(result, () => discardFolder(temporary, programs))
       })
     return ok({preview, apply})
   })
 }
 
-function moveOut(temporary: string, chosen: string, target: string): void {
+/** Returns the exact path of an extracted file whose path may be lossy. */
+function exactPath(temporary: string, chosen: string): string {
+  if (!isLossy(chosen)) return chosen
+
+  const parent = exactPath(temporary, path.dirname(chosen))
+  const names = fs.readdirSync(fsPath(temporary + parent), 'latin1').map(toText)
+  const matching = names.filter((name) => [name, ...lossyForms(name)].includes(path.basename(chosen)))
+  if (matching.length === 1) return path.join(parent, matching[0]!)
+
+  const advice = `Restore or download the folder ${plainPart(chosen)} instead`
+  throw new Error(`${matching.length} files have this name in the list, because their names are not UTF-8. ${advice}`)
+}
+
+/** Returns the new path. */
+function moveOut(temporary: string, chosen: string, folder: string): string {
+  const target = path.join(folder, path.basename(chosen))
   const restored = path.join(fs.realpathSync(temporary), chosen)
   const parent = path.dirname(restored)
   // Refuse if a parent folder of the restored file is a symbolic link. A forged backup could use such a link to make
   // the rename below move any file on this machine.
-  if (fs.realpathSync(parent) !== parent) {
+  if (toText(fs.realpathSync.native(fsPath(parent), 'latin1')) !== parent) {
     throw new Error(
       `the path ${path.dirname(chosen)} in the backup contains a symbolic link, which is unsafe to follow`,
     )
@@ -98,19 +115,20 @@ function moveOut(temporary: string, chosen: string, target: string): void {
 
   // Make the restored directory and its parent writable before the move. Without root, moving fails if either is
   // read-only.
-  const stats = fs.lstatSync(restored)
+  const stats = fs.lstatSync(fsPath(restored))
   const isReadOnly = stats.isDirectory() && (stats.mode & fs.constants.S_IWUSR) === 0
-  if (chosen !== '/') fs.chmodSync(parent, 0o700)
-  if (isReadOnly) fs.chmodSync(restored, stats.mode | fs.constants.S_IWUSR)
+  if (chosen !== '/') fs.chmodSync(fsPath(parent), 0o700)
+  if (isReadOnly) fs.chmodSync(fsPath(restored), stats.mode | fs.constants.S_IWUSR)
 
-  fs.renameSync(restored, target)
-  if (isReadOnly) fs.chmodSync(target, stats.mode)
+  fs.renameSync(fsPath(restored), fsPath(target))
+  if (isReadOnly) fs.chmodSync(fsPath(target), stats.mode)
+  return target
 }
 
 /** Unlike `fs.existsSync`, this is also true for a dangling symbolic link. */
 function exists(file: string): boolean {
   try {
-    fs.lstatSync(file)
+    fs.lstatSync(fsPath(file))
     return true
   } catch {
     return false

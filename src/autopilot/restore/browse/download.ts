@@ -5,6 +5,7 @@ import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
 import type {Autopilot} from '../../core/autopilot.js'
+import {fsPath, toBytes} from '../../core/programs/file-names.js'
 import {failureOfProgram, type Programs} from '../../core/programs/program.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {Backup} from '../../core/state/catalog-records.js'
@@ -73,8 +74,8 @@ export function download(
 
 function openDownload(file: string, programs: Programs): Download {
   const name = path.basename(file)
-  const stats = fs.lstatSync(file)
-  if (stats.isFile()) return {name, sizeBytes: stats.size, content: fs.createReadStream(file)}
+  const stats = fs.lstatSync(fsPath(file))
+  if (stats.isFile()) return {name, sizeBytes: stats.size, content: fs.createReadStream(fsPath(file))}
   // Send anything but a regular file as a tar archive. Opening a restored symbolic link directly could expose any file
   // on this machine.
   return {name: `${name}.tar`, content: Readable.from(archiveOf(file, programs), {objectMode: false})}
@@ -82,7 +83,12 @@ function openDownload(file: string, programs: Programs): Download {
 
 /** Streams a file or folder as a tar archive. If tar fails, this throws before the end of the archive is sent. */
 export async function* archiveOf(file: string, programs: Programs): AsyncGenerator<Uint8Array> {
-  const args = ['--create', '--file=-', `--directory=${path.dirname(file)}`, '--', `./${path.basename(file)}`]
+  // An argument must be UTF-8, but tar reads octal escapes in a name.
+  const name = toBytes(path.basename(file)).replaceAll(
+    /[\\\u0080-\u00FF]/g,
+    (byte) => `\\${byte.charCodeAt(0).toString(8)}`,
+  )
+  const args = ['--create', '--file=-', `--directory=${path.dirname(file)}`, '--', `./${name}`]
   const program = {command: 'tar', args}
   const tar = await programs.start(program)
   let withheld = Buffer.alloc(0)

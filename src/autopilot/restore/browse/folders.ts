@@ -3,6 +3,7 @@ import {okAsync, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import {commonTree} from '../../backup/changes/paths.js'
 import type {Autopilot} from '../../core/autopilot.js'
+import {isLossy} from '../../core/programs/file-names.js'
 import {absoluteName} from '../../core/programs/tar.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {FileEntry, Backup} from '../../core/state/catalog-records.js'
@@ -17,6 +18,8 @@ export interface FolderEntry {
    * symbolic links.
    */
   readonly sizeBytes: number | undefined
+  /** Set if several files are listed under this name, because it is lossy. */
+  readonly equalNames?: number
 }
 
 export interface Folder {
@@ -120,7 +123,8 @@ export function entriesIn(folder: string): {
       const known = entries.get(name)
       const isFolder = below !== undefined || type === 'directory' || known?.isFolder === true
       const total = sizeBytes === undefined ? known?.sizeBytes : sizeBytes + (known?.sizeBytes ?? 0)
-      entries.set(name, {name, isFolder, sizeBytes: total})
+      const isShared = known !== undefined && !isFolder && isLossy(name)
+      entries.set(name, {name, isFolder, sizeBytes: total, ...(isShared && {equalNames: (known.equalNames ?? 1) + 1})})
     },
     sorted: () =>
       [...entries.values()].sort((a, b) => Number(b.isFolder) - Number(a.isFolder) || BY_NAME.compare(a.name, b.name)),

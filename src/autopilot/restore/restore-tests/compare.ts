@@ -4,6 +4,7 @@ import path from 'node:path'
 import {setImmediate} from 'node:timers/promises'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {fsPath, isLossy} from '../../core/programs/file-names.js'
 import {pacedCollection} from '../../core/programs/garbage.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {FileEntry} from '../../core/state/catalog-records.js'
@@ -29,9 +30,7 @@ export function compareFiles(entries: readonly FileEntry[], folder: string): Res
   // overwrites the earlier one.
   const latest = new Map([...COMPARED_TYPES].map((type) => [type, new Map<string, FileEntry>()]))
   for (const entry of entries) {
-    // Skip files whose names are not valid UTF-8. They are listed with replacement characters, so they cannot be found
-    // on disk.
-    if (!entry.path.includes('\uFFFD')) latest.get(entry.type)?.set(entry.path, entry)
+    if (!isLossy(entry.path)) latest.get(entry.type)?.set(entry.path, entry)
   }
 
   return safeTry(async function* () {
@@ -55,17 +54,17 @@ export function compareFiles(entries: readonly FileEntry[], folder: string): Res
 async function differenceOf(entry: FileEntry, folder: string): Promise<'different' | 'missing' | undefined> {
   // Normalize the path first, so that `..` in a file name cannot point outside the test folder.
   const file = path.resolve(folder, `.${path.resolve('/', entry.path)}`)
-  const stats = fs.lstatSync(file, {throwIfNoEntry: false})
+  const stats = fs.lstatSync(fsPath(file), {throwIfNoEntry: false})
   if (stats === undefined) return 'missing'
   // A restored symbolic link may point outside the test folder. A file that is found that way does not count as
   // restored.
-  if (file !== folder && !isWithin(fs.realpathSync.native(path.dirname(file)), folder)) return 'missing'
+  if (file !== folder && !isWithin(fs.realpathSync.native(fsPath(path.dirname(file))), folder)) return 'missing'
   if (entry.type !== 'file') return undefined
   if (!stats.isFile() || stats.size !== (entry.sizeBytes ?? stats.size)) return 'different'
   if (entry.sha256 === undefined) return undefined
 
   const hash = createHash('sha256')
-  if (stats.size <= SMALL_FILE_BYTES) hash.update(fs.readFileSync(file))
-  else for await (const piece of fs.createReadStream(file)) hash.update(piece as Buffer)
+  if (stats.size <= SMALL_FILE_BYTES) hash.update(fs.readFileSync(fsPath(file)))
+  else for await (const piece of fs.createReadStream(fsPath(file))) hash.update(piece as Buffer)
   return hash.digest('hex') === entry.sha256 ? undefined : 'different'
 }

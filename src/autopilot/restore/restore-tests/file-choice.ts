@@ -12,7 +12,7 @@ export const DISK_BLOCK_BYTES = 4096
 /** An SQLite database may look damaged without these files. */
 const SQLITE_SUFFIXES = ['-wal', '-journal']
 
-/** The entries of a backup, by the `keyOf` their paths. */
+/** The entries of a backup, by their paths. */
 export type FileIndex = ReadonlyMap<string, FileEntry>
 
 /** The most that a test may write. */
@@ -32,17 +32,11 @@ interface Layout {
   readonly loadBytes?: number
 }
 
-/** Returns one spelling for a path. Programs replace invalid UTF-8 with different numbers of characters. */
-export function keyOf(path: string): string {
-  return path.replaceAll(/\uFFFD+/g, '\uFFFD')
-}
-
 /** Indexes a file list. If backed-up paths overlap, tar lists a file twice, and the last entry with data counts. */
 export function indexFiles(entries: readonly FileEntry[]): FileIndex {
   const index = new Map<string, FileEntry>()
   for (const entry of entries) {
-    const key = keyOf(entry.path)
-    if (entry.type !== 'link' || !index.has(key)) index.set(key, entry)
+    if (entry.type !== 'link' || !index.has(entry.path)) index.set(entry.path, entry)
   }
 
   return index
@@ -145,6 +139,6 @@ class Choice {
   private dependenciesOf({link = '', path, type}: FileEntry): FileEntry[] {
     const paths = [posix.dirname(path), ...SQLITE_SUFFIXES.map((suffix) => path + suffix)]
     if (type === 'link') paths.push(absoluteName(link))
-    return compact(paths.map((needed) => this.index.get(keyOf(needed))))
+    return compact(paths.map((needed) => this.index.get(needed)))
   }
 }

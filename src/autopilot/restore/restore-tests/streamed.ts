@@ -6,11 +6,11 @@ import {notTestable} from '../../backup/catalog/test-outcome.js'
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
 import type {Payload, Stream} from '../../core/drivers/payload.js'
 import type {BackupPart} from '../../core/drivers/restorer.js'
+import {lossyForms, toText} from '../../core/programs/file-names.js'
 import {isWithin} from '../../core/programs/paths.js'
 import {resticReports} from '../../core/programs/restic-messages.js'
 import {checkTar} from '../../core/programs/system.js'
 import type {TarEntry} from '../../core/programs/tar-entries.js'
-import {toText} from '../../core/programs/tar-format.js'
 import type {Backup, FileEntry} from '../../core/state/catalog-records.js'
 import {MAX_SQLITE_COMPONENTS} from '../../platforms/databases/components.js'
 import {MANIFEST} from '../../platforms/databases/manifest.js'
@@ -23,7 +23,7 @@ import {tarOfPart} from '../../platforms/files/restore-part.js'
 import {unpackConfined} from '../../platforms/files/unpack-confined.js'
 import {tarOf} from '../../platforms/files/unpack.js'
 import {COMPARED_TYPES} from './compare.js'
-import {chooseFiles, indexFiles, keyOf, type Budget, type FileIndex} from './file-choice.js'
+import {chooseFiles, indexFiles, type Budget, type FileIndex} from './file-choice.js'
 import type {TestFolders} from './mounts.js'
 import type {RestoredData, RunningTest} from './trial.js'
 
@@ -127,7 +127,7 @@ function unpackChosen(
   function select(entry: TarEntry): TarEntry | undefined {
     const {size, type} = entry
     const file = toText(entry.path)
-    const listed = index.get(keyOf(file))
+    const listed = [file, ...lossyForms(file)].map((name) => index.get(name)).find(Boolean)
     if (listed === undefined) {
       // restic also sends the parents of the backed-up folders.
       if (type !== 'directory' && COMPARED_TYPES.has(type)) unlisted ??= file

@@ -6,6 +6,7 @@ import {err, ok, okAsync, ResultAsync, safeTry, type Result} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
 import {fileCollector, type FileQuery} from '../../../core/drivers/destination.js'
 import type {IndexedFile, Sink, Stream} from '../../../core/drivers/payload.js'
+import {mayBeWithin} from '../../../core/programs/file-names.js'
 import {collectGarbage, pacedCollection} from '../../../core/programs/garbage.js'
 import {isWithin, overlaps} from '../../../core/programs/paths.js'
 import {metered} from '../../../core/programs/progress.js'
@@ -124,7 +125,7 @@ function selector(root: string): {readonly sink: Sink; selection(): Selection} {
     for await (const entry of readIndex(index, (path) => overlaps(path, root))) {
       const path = toText(entry.path)
       const isParent = entry.type === 'directory' && isWithin(root, path)
-      if (!isParent && !isWithin(path, root)) continue
+      if (!isParent && !mayBeWithin(path, root)) continue
 
       dataBytes += entry.size
       lines += `${JSON.stringify({...entry, fingerprint: undefined})}\n`

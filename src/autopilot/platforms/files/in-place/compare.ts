@@ -1,7 +1,7 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
+import {decodeUtf8, encodeUtf8, toText, type ByteString} from '../../../core/programs/file-names.js'
 import {collecting} from '../../../core/programs/garbage.js'
-import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
 import {hasOwnerAndMode} from './attributes.js'
 import {compareChecksums} from './checksums.js'
 import {findRelinks, wholePaths, type Relinks} from './hard-links.js'
@@ -111,7 +111,7 @@ export function compareWithHost(
  * are not UTF-8, so a target that differs only by this corruption counts as the same.
  */
 function isSameTarget(stored: ByteString | undefined, present: ByteString): boolean {
-  return stored === present || stored === toBytes(toText(present))
+  return stored === present || stored === encodeUtf8(decodeUtf8(present))
 }
 
 /**

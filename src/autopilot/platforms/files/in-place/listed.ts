@@ -3,24 +3,19 @@
 import {counted} from '../../../../domain/text/lines.js'
 import {quoted} from '../../../backup/changes/wording.js'
 import {METADATA_FOLDER} from '../../../core/drivers/metadata.js'
+import {isLossy, toBytes} from '../../../core/programs/file-names.js'
 import {isWithin} from '../../../core/programs/paths.js'
-import {toBytes} from '../../../core/programs/tar-format.js'
 import type {FileEntry} from '../../../core/state/catalog-records.js'
 import type {LiveFile} from './survey.js'
 import {isPlainPath, type DesiredFile, type Tree} from './tree.js'
 
 const MAX_LINES = 10
 
-/** True if a name is not valid UTF-8, so that the file list has only an approximation of it. */
-export function isGarbled(path: string): boolean {
-  return path.includes('\uFFFD')
-}
-
-/** Converts a file list to the files to restore. Garbled names are left out, because they match no file on the host. */
+/** Converts a file list to the files to restore. Lossy names are left out, because they match no file on the host. */
 export function treeOfList(files: Iterable<FileEntry>): Tree {
   const tree: Tree = new Map()
   for (const {modifiedAt, path, sizeBytes, type} of files) {
-    if (!isPlainPath(path) || isWithin(path, METADATA_FOLDER) || isGarbled(path)) continue
+    if (!isPlainPath(path) || isWithin(path, METADATA_FOLDER) || isLossy(path)) continue
 
     const wanted: DesiredFile = {
       type: type === 'link' ? 'file' : type,

@@ -11,9 +11,9 @@ import {quotedPath} from '../../../backup/changes/wording.js'
 import {PackedEntries} from '../../../core/drivers/packed-entries.js'
 import {withCleanup} from '../../../core/drivers/payload.js'
 import type {MissingFiles, MissingFolder, RestoreRequest} from '../../../core/drivers/restorer.js'
+import {lossyForms, plainPart, toBytes, toText, type ByteString} from '../../../core/programs/file-names.js'
 import {collecting} from '../../../core/programs/garbage.js'
 import {isWithin} from '../../../core/programs/paths.js'
-import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
 import type {Backup, FileEntry} from '../../../core/state/catalog-records.js'
 import {HAS_DATA} from '../has-data.js'
 import {listPacked, partOf} from '../restore-part.js'
@@ -21,7 +21,8 @@ import {setAttributes, setExtendedAttributes} from './attributes.js'
 import {readContents, withSource, type BackupSource} from './contents.js'
 import {findRelinks, foldersWithAttributes, wholePaths} from './hard-links.js'
 import {queryScript, quote} from './host.js'
-import {hasSizeAndTime, isGarbled, nameLines, treeOfList} from './listed.js'
+import {hasSizeAndTime, nameLines, treeOfList} from './listed.js'
+import {LossyFiles, unknownText} from './lossy-files.js'
 import {MovedFiles, withMovedFolders} from './moved.js'
 import {chooseWriter} from './owner.js'
 import type {FilePlacement} from './roots.js'
@@ -74,22 +75,20 @@ export function findMissing(
 > {
   const {autopilot, service} = context
   const {backup, missing: selection = []} = request
-  const top = commonTree(selection)
+  const top = commonTree(selection.map(plainPart))
   return safeTry(async function* () {
     const listed = yield* listPacked(autopilot, service, backup, top === '/' ? {} : {paths: [top]})
     const unlisted = new Set(selection)
-    // Only the data of the backup shows whether a file with a garbled name is missing.
-    const unknown = new Set<string>()
     for (const {path} of listed) {
       for (const chosen of unlisted) if (isWithin(path, chosen)) unlisted.delete(chosen)
-      if (isGarbled(path)) unknown.add(path.replace(/\/[^/]*\uFFFD.*/s, ''))
     }
 
     const [absent] = unlisted
     if (absent !== undefined) return fail('not-found', `${shortBackupId(backup.id)} does not contain ${absent}`)
 
     const scoped = top === '/' ? request : {...request, part: partOf(top, listed)}
-    const gaps = yield* findGaps(context, scoped, treeOfList(listed))
+    const lossy = new LossyFiles(listed)
+    const gaps = yield* findGaps(context, scoped, treeOfList(listed), {lossy})
     const servers = yield* missingServers(gaps, backup, selection)
     const databases = new Set([...gaps.databases, ...servers])
     const problems = [
@@ -99,7 +98,14 @@ export function findMissing(
 
     const isSelected = (path: string): boolean => selection.some((chosen) => isWithin(path, chosen))
     const entries = new PackedEntries()
-    const needed = [...unknown].filter((path) => isSelected(path))
+    const isRestored = ({path}: FileEntry): boolean =>
+      isSelected(path) && gaps.placement.pathOf(toBytes(path)) !== undefined
+    // Only the data of the backup proves whether a file with a lossy name is missing.
+    const needed = lossy.listed.filter(isRestored).map(({path}) => plainPart(path))
+    const compared = lossy.compare()
+    const [gone, unknown] = [compared.missing.filter(isRestored), compared.unknown.filter(isRestored).length]
+    for (const file of gone) entries.push(file)
+
     for (const path of gaps.wanted) {
       const {size: sizeBytes, type} = gaps.placement.tree.get(path)!
       const stored = toText(storedPath(path, gaps.site.roots))
@@ -109,8 +115,9 @@ export function findMissing(
 
     const {differing, moved, refilled, tidied} = gaps
     const missing = {
-      ...totalsOf(gaps, gaps.wanted),
+      ...totalsOf(gaps, gaps.wanted, gone),
       differing,
+      ...(unknown > 0 && {unknown}),
       ...(moved.size > 0 && {moved: totalsOf(gaps, moved).files}),
       problems,
       ...(tidied.length > 0 && {tidied}),
@@ -130,13 +137,13 @@ export function restoreMissing(context: Context, request: RestoreRequest): Resul
     const {problems, ...totals} = yield* withSource(context, payload, scoped, (source) =>
       fillGaps(context, scoped, source, moved),
     )
-    return ok({...missing, ...totals, problems: [...missing.problems, ...problems]})
+    return ok(defined({...missing, ...totals, unknown: undefined, problems: [...missing.problems, ...problems]}))
   })
 }
 
 /** Describes a planned or completed restore of missing files. */
 export function missingText(
-  {differing, files, folders, moved = 0, problems, tidied = []}: MissingFiles,
+  {differing, files, folders, moved = 0, problems, tidied = [], unknown = 0}: MissingFiles,
   {id}: Backup,
   verb: 'put back' | 'would put back',
 ): Prose {
@@ -144,8 +151,13 @@ export function missingText(
   const names = folders.map(({files: count, path}) => `${path} (${counted(count, 'file')})`)
   const nothing =
     problems.length + tidied.length > 0 ? `no file of ${backup} can be put back` : `no file of ${backup} is missing`
-  const lines = folders.length === 0 ? [nothing] : [`${verb} ${counted(files, 'missing file')} from ${backup}:`]
-  lines.push(...nameLines(names))
+  const headline =
+    folders.length > 0 ? `${verb} ${counted(files, 'missing file')} from ${backup}:` : !unknown && nothing
+  const lines = compact([
+    headline,
+    ...nameLines(names),
+    unknown > 0 && `${unknownText(unknown)}; the restore finds out`,
+  ])
   if (differing > 0) {
     lines.push(`left alone: ${counted(differing, 'existing file')} with another size or time than in the backup`)
   }
@@ -214,7 +226,7 @@ function findGaps(
   context: Context,
   request: Request,
   contents: Tree,
-  {knownMoves, source}: {readonly knownMoves?: Gaps['moved']; readonly source?: BackupSource} = {},
+  {knownMoves, lossy, source}: {knownMoves?: Gaps['moved']; lossy?: LossyFiles; source?: BackupSource},
 ): ResultAsync<Gaps, Failure> {
   return safeTry(async function* () {
     const roots = yield* rootsOf(context, request.backup)
@@ -225,6 +237,8 @@ function findGaps(
     for (const file of tree.values()) delete file.isForced
 
     const selection = new Set((request.missing ?? []).map((path) => toBytes(path)))
+    const isChosen = (stored: ByteString): boolean =>
+      [stored, ...lossyForms(toText(stored)).map(toBytes)].some((form) => innermost(form, selection) !== undefined)
     const stores = new OccupiedStores(tree)
     const separate = new Set(compact(separateFolders(request.backup).map((path) => pathOf(path))))
     for (const path of collecting(tree.keys())) if (path.endsWith(SYNC_MARKER)) separate.add(parentOf(path))
@@ -234,6 +248,7 @@ function findGaps(
     const moves = new MovedFiles(site, tree, context.service.volatile ?? [])
     const found = yield* survey(site, tree, hasSizeAndTime, (file) => {
       stores.add(file)
+      lossy?.addLive(file, site)
       if (seeksMoves) moves.add(file)
 
       const isData = !['directory', 'protected', 'socket'].includes(file.type) && !file.path.includes(SYNC_MARKER)
@@ -253,7 +268,7 @@ function findGaps(
 
     let differing = 0
     for (const [path, {state}] of collecting(tree)) {
-      if (state === 'same' || innermost(storedPath(path, site.roots), selection) === undefined) continue
+      if (state === 'same' || !isChosen(storedPath(path, site.roots))) continue
       // A directory with contents comes back only if some of them do.
       if (parents.has(path) || stores.contains(path)) continue
 
@@ -343,10 +358,11 @@ function databaseProblem(path: string, service: string, {id}: Backup): Prose {
   return prose`the database ${quotedPath(path)} has missing files, and comes back only as a whole. To return ${service} to this backup: ${command}`
 }
 
-/** Counts files for each missing folder, and for each existing folder that directly lacks some. */
+/** Counts files for each missing folder, and for each existing folder that directly lacks some. The tree lacks `lossy`. */
 function totalsOf(
   {placement: {tree}, site}: Gaps,
   paths: ReadonlySet<ByteString>,
+  lossy: readonly FileEntry[] = [],
 ): Pick<MissingFiles, 'files' | 'folders'> {
   const isDirectory = (path: ByteString): boolean => tree.get(path)!.type === 'directory'
   function folderOf(path: ByteString): ByteString {
@@ -354,10 +370,17 @@ function totalsOf(
     return isDirectory(top) || !tree.has(parentOf(top)) ? top : parentOf(top)
   }
 
-  const folders = [...Map.groupBy(paths, folderOf)].map(([folder, group]): MissingFolder => ({
-    path: toText(storedPath(folder, site.roots)),
-    files: group.filter((path) => !isDirectory(path)).length,
-  }))
+  const counts = new Map<string, number>()
+  for (const [folder, group] of Map.groupBy(paths, folderOf)) {
+    counts.set(toText(storedPath(folder, site.roots)), group.filter((path) => !isDirectory(path)).length)
+  }
+
+  for (const {path} of lossy) {
+    const folder = innermost(path, counts) ?? plainPart(path)
+    counts.set(folder, (counts.get(folder) ?? 0) + 1)
+  }
+
+  const folders = [...counts].map(([path, files]): MissingFolder => ({path, files}))
   folders.sort((a, b) => b.files - a.files || a.path.localeCompare(b.path, 'en'))
   return {files: folders.reduce((sum, {files}) => sum + files, 0), folders}
 }

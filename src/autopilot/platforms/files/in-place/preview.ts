@@ -8,6 +8,7 @@ import {collecting} from '../../../core/programs/garbage.js'
 import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
 import {listPacked} from '../restore-part.js'
 import {hasSizeAndTime, nameLines, treeOfList} from './listed.js'
+import {LossyFiles} from './lossy-files.js'
 import {removeKept, siteOf} from './scope.js'
 import {findSkipped} from './skipped.js'
 import {checkSpace} from './staging.js'
@@ -89,7 +90,8 @@ function withChangedFiles(
   return safeTry(async function* () {
     const roots = yield* findRoots()
     const allowed = new Map([...roots].map(([stored, current]) => [toBytes(stored), toBytes(current)]))
-    const contents = treeOfList(yield* listPacked(autopilot, service, backup, part ? {paths: [part.path]} : {}))
+    const listed = yield* listPacked(autopilot, service, backup, part ? {paths: [part.path]} : {})
+    const [contents, lossy] = [treeOfList(listed), new LossyFiles(listed)]
     for (const path of collecting(contents.keys())) {
       if (innermost(path, allowed) === undefined) contents.delete(path)
     }
@@ -99,15 +101,18 @@ function withChangedFiles(
     const {placement, site} = yield* siteOf(context, request, read)
     const {tree} = placement
     const unknown: ByteString[] = []
-    const found = yield* survey(site, tree, hasSizeAndTime, ({path, type}) => {
+    const found = yield* survey(site, tree, hasSizeAndTime, (file) => {
+      const {path, type} = file
+      lossy.addLive(file, site)
       if (type !== 'directory' && type !== 'protected' && !tree.has(path)) unknown.push(copyString(path))
     })
 
     const replaced = [...tree].filter(([, {state}]) => state === 'different').map(([path]) => path)
     const leaving = new Set([...found.extras, ...replaced])
-    const changed = replaced.map((path) => toText(path)).sort()
+    const {paired, unknown: doubtful} = lossy.compare()
+    const changed = [...replaced.map((path) => toText(path)), ...doubtful.map(({path}) => path)].sort()
     const added = unknown
-      .filter((path) => innermost(path, leaving) !== undefined)
+      .filter((path) => innermost(path, leaving) !== undefined && !paired.has(path))
       .map((path) => toText(path))
       .sort()
     const lines = [plan.text]

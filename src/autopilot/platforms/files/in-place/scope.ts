@@ -3,9 +3,9 @@ import {compact} from '../../../../domain/compact.js'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import type {Prose} from '../../../../domain/text/advice.js'
 import {DISPLACED_FOLDER} from '../../../core/drivers/metadata.js'
+import {isLossy, toBytes, toText, type ByteString} from '../../../core/programs/file-names.js'
 import {collecting} from '../../../core/programs/garbage.js'
 import {isWithin, linkFreePaths} from '../../../core/programs/paths.js'
-import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
 import type {Component} from '../../../core/settings/component.js'
 import type {RestoreSteps} from '../kind.js'
 import {listPacked} from '../restore-part.js'
@@ -13,7 +13,6 @@ import {foreignFile} from '../unpack.js'
 import type {BackupSource} from './contents.js'
 import {markedPaths, ownPaths} from './exclusions.js'
 import {linkedNames} from './hard-links.js'
-import {isGarbled} from './listed.js'
 import {planPlacement, type FilePlacement} from './roots.js'
 import {findSkipped, isIncluded, recordedPaths, type Request} from './skipped.js'
 import {rootsOf, type Context} from './steps.js'
@@ -198,7 +197,7 @@ function linksOnHost(
     const tops = new Map([...folders.keys()].map((stored, index) => [toBytes(stored), toBytes(current[index]!)]))
     for (const {path, stored, top} of roots) tops.set(stored.slice(0, stored.length - (path.length - top.length)), top)
 
-    const isUsable = (stored: ByteString): boolean => isPlainPath(stored) && !isGarbled(toText(stored))
+    const isUsable = (stored: ByteString): boolean => isPlainPath(stored) && !isLossy(toText(stored))
     function locate(stored: ByteString): ByteString | undefined {
       const top = innermost(stored, tops)
       return pathOf(stored) ?? (top && rebase(stored, top, tops.get(top)!))

@@ -163,7 +163,7 @@ function FileList({deleted: {backup, entries}, folder, rows, service, title}: Fi
         <table>
           <Headings first="Name" second="Size" />
           <tbody>
-            {rows.slice(0, MAX_SHOWN).map(({isFolder, name, sizeBytes}, index) => {
+            {rows.slice(0, MAX_SHOWN).map(({equalNames, isFolder, name, sizeBytes}, index) => {
               const path = inFolder(folder, name)
               const mark = marks.get(name)
               return (
@@ -175,6 +175,7 @@ function FileList({deleted: {backup, entries}, folder, rows, service, title}: Fi
                     ) : (
                       <a href={pageUrl(service, 'versions', backup.id, path)}>{name}</a>
                     )}{' '}
+                    {equalNames && <small>{equalNames} files whose names are not UTF-8 </small>}
                     {mark && <State tone="warn">{markText(mark)}</State>}
                   </td>
                   <td class="number">{sizeBytes !== undefined && formatSize(sizeBytes)}</td>
@@ -210,7 +211,7 @@ function FileList({deleted: {backup, entries}, folder, rows, service, title}: Fi
 }
 
 function markText({files, isFolder, isGone}: DeletedEntry): string {
-  if (!isFolder) return 'deleted'
+  if (!isFolder) return files > 1 ? `${files} deleted` : 'deleted'
   if (isGone) return `deleted, ${counted(files, 'file')}`
   return files === 0 ? 'empty folders deleted' : `${counted(files, 'file')} deleted`
 }

@@ -24,7 +24,8 @@ export async function copyNewBackups(
   {results, run}: RunResult<ServiceResult>,
   options: RunOptions,
 ): Promise<BackupsWithCopies> {
-  const names = new Set(results.map(({target}) => target))
+  // The results of a resumed run lack the services that were done before the interruption.
+  const names = new Set(autopilot.state.steps(run).map(({service}) => service))
   const due = dueCopies(autopilot).filter(
     ({destination, service}) => destination.schedule === undefined && names.has(service.name),
   )

@@ -38,6 +38,7 @@ import {targetStatus} from './catalog/target-status.js'
 import {assess, isStored} from './catalog/verdict.js'
 import {plural, findingReport, findingReports} from './finding-alerts.js'
 import {dismissPaused, isAboutPaused, isJustResumed} from './paused-destinations.js'
+import {forgetReplicas} from './replica-ids.js'
 import {hasDeletedRecentBackup} from './requested-deletions.js'
 import {unsavedPartChanges} from './unsaved-parts.js'
 import {excludeFindings} from './unsupported-excludes.js'
@@ -284,7 +285,10 @@ export function acknowledge(autopilot: Autopilot, finding: StoredFinding, text =
 
     for (const replica of catalog.replicas(target)) {
       const {condition} = assess(replica)
-      if (condition === 'missing' && finding.code === 'history-deleted') catalog.forget(target, replica.receipt.id)
+      if (condition === 'missing' && finding.code === 'history-deleted') {
+        forgetReplicas(autopilot, target, [replica.receipt])
+      }
+
       if (condition === 'damaged' && finding.code === 'replica-damaged') {
         catalog.save(target, {...replica, isAcknowledged: true})
       }

@@ -6,7 +6,7 @@ import {copyTargets, primaryTarget, type BackupTarget} from '../core/settings/ta
 import type {Backup} from '../core/state/catalog-records.js'
 import {leftOutPaths} from './external.js'
 import {withFlaws, type JudgedBackup} from './flaws.js'
-import {formerAddressHint, knownBackups, listWithSnapshots, searchOtherStorages, withOtherStorages} from './lookup.js'
+import {backupsToShow, formerAddressHint, listWithSnapshots, searchOtherStorages, withOtherStorages} from './lookup.js'
 import {ScanBatch} from './scan.js'
 
 /**
@@ -32,7 +32,7 @@ export async function listAllBackups(autopilot: Autopilot, services: readonly Se
       else failures.push(`${listed.target}: ${listed.error.message}; showing the backups from the last successful scan`)
 
       const target = targets[index]!
-      let found = listed.ok ? listed.value.backups : knownBackups(autopilot, target)
+      let found = listed.ok ? listed.value.backups : backupsToShow(autopilot, target)
       if (targets === primaries) {
         const elsewhere = await searchOtherStorages(autopilot, target.service, batch)
         for (const message of elsewhere.unsearched) unsearched.add(message)

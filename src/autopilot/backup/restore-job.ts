@@ -13,6 +13,8 @@ export interface RestoreJob extends RestoreTarget {
   readonly from: Backup
   /** Set to skip the health checks after the restore, because the caller runs them itself. */
   readonly skipsHealthCheck?: true
+  /** Set if the daemon may go on with another replica if `from` is unreadable. */
+  readonly mayUseCopies?: true
 }
 
 /** A restore request as it is stored in the run history. */

@@ -1,7 +1,7 @@
 import {ok, type Result, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import type {Autopilot} from '../core/autopilot.js'
-import type {RestorePlan} from '../core/drivers/restorer.js'
+import type {RestorePlan, RestoreRequest} from '../core/drivers/restorer.js'
 import {withNamesake} from '../core/settings/known-guest.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import {begunRestore, restoreRequest, type RestoreJob} from './restore-job.js'
@@ -10,6 +10,7 @@ import {begunRestore, restoreRequest, type RestoreJob} from './restore-job.js'
  * Validates a restore request and returns its plan, without changing anything.
  * @param isNamed true if the user chose exactly this backup
  * @param listsChanges see `RestoreRequest`
+ * @param timeText see `RestoreRequest`
  */
 export function previewRestore(
   autopilot: Autopilot,
@@ -17,6 +18,7 @@ export function previewRestore(
   order: RestoreJob,
   isNamed: boolean,
   listsChanges = false,
+  timeText?: RestoreRequest['timeText'],
 ): ResultAsync<RestorePlan, Failure> {
   const isResumed = begunRestore(autopilot, service, order) !== undefined
   const source = autopilot.drivers.source(service)
@@ -24,6 +26,7 @@ export function previewRestore(
   const request = {
     ...restoreRequest(autopilot, service, order, {isNamed, isResumed}),
     listsChanges: listsChanges && hasSingleFiles,
+    timeText,
   }
   const isPartInPlace = order.target === undefined && (order.part ?? order.missing) !== undefined
   const supported = isPartInPlace ? checkPartInPlace(autopilot, service) : ok()

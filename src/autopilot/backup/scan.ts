@@ -38,6 +38,7 @@ import {isFromClone, reportClone} from './clones.js'
 import {externalBackups} from './external.js'
 import {applyFindings, reviewTarget} from './findings.js'
 import {protectedRuns} from './protections.js'
+import {forgetReplicas} from './replica-ids.js'
 import {requestedDeletions} from './requested-deletions.js'
 import {reviewUnreadData} from './unread-data.js'
 
@@ -327,6 +328,7 @@ function recordDeletedReplicas(
   const kept = protectedRuns(autopilot, service)
   const deletedRuns = new Set(requestedDeletions(autopilot, service).map(({run}) => run))
 
+  const forgotten: Receipt[] = []
   for (const replica of newlyGone) {
     const {receipt} = replica
     const isPrunedElsewhere = prunesItself || !destination.prune || !isManaged(autopilot, replica)
@@ -344,9 +346,11 @@ function recordDeletedReplicas(
     const hasOtherReplica = remaining.some((other) => other.receipt.run === receipt.run)
     const isRequested = deletedRuns.has(receipt.run) && !isAwaited
     const isExpected = (isExpired || isWorthless || isRequested) && !kept.has(receipt.run)
-    if (isExpected || hasOtherReplica || !service.backup) catalog.forget(target, receipt.id)
+    if (isExpected || hasOtherReplica || !service.backup) forgotten.push(receipt)
     else catalog.save(target, replica, {kind: 'missing', at: now})
   }
+
+  forgetReplicas(autopilot, target, forgotten)
 }
 
 /**

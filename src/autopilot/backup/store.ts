@@ -23,6 +23,7 @@ import {freeSpace} from './forecast.js'
 import {knownBackups} from './lookup.js'
 import {releaseCommand} from './protections.js'
 import {reclaimSpace} from './prune.js'
+import {forgetReplicas} from './replica-ids.js'
 import {measurementOf, scanTarget, type ScanBatch} from './scan.js'
 
 /**
@@ -167,11 +168,12 @@ function withHeldBackups({catalog, settings}: Autopilot, {destination}: BackupTa
  * Records a backup that was just stored and verified. If the same backup was recorded as missing from this destination,
  * the new record replaces the old one.
  */
-export function recordStored({catalog, timing}: Autopilot, target: BackupTarget, stored: Listed): void {
+export function recordStored(autopilot: Autopilot, target: BackupTarget, stored: Listed): void {
+  const {catalog, timing} = autopilot
   const {objectId, receipt, serverVerification} = stored
   for (const replica of catalog.replicas(target)) {
     const isReplaced = replica.receipt.run === receipt.run && assess(replica).condition === 'missing'
-    if (isReplaced) catalog.forget(target, replica.receipt.id)
+    if (isReplaced) forgetReplicas(autopilot, target, [replica.receipt])
   }
 
   catalog.save(target, {

@@ -16,7 +16,7 @@ import {makePlan} from '../../services/operation/plan.js'
 import {isDataLoss} from '../backup/catalog/findings.js'
 import {backupWarnings, isNewer, isTrusted, shortBackupId} from '../backup/catalog/selection.js'
 import {externalRefusal, isExternalBackup} from '../backup/external.js'
-import {chooseBackup, copiesOf, heldBackups, knownBackups, skippedWarnings} from '../backup/lookup.js'
+import {chooseBackup, heldBackups, knownBackups, skippedWarnings} from '../backup/lookup.js'
 import type {RestoreJob} from '../backup/restore-job.js'
 import {checkPartInPlace, previewRestore} from '../backup/restore-preview.js'
 import {runRestore} from '../backup/restore.js'
@@ -30,6 +30,7 @@ import {isInCluster, targetsOf} from '../core/settings/target.js'
 import type {Backup} from '../core/state/catalog-records.js'
 import {confined} from '../platforms/files/confinement/confinement.js'
 import {checkFolderSpace} from '../platforms/files/folder-space.js'
+import {anyReplica, onlyReplica, type ReplicaReader} from '../platforms/files/replicas.js'
 import {clearFolder, isEmptyOrNew} from '../platforms/files/restore-files.js'
 import {isReplicaAtFault} from '../platforms/files/unpack.js'
 import {planPathRestore, type ChosenFile} from '../restore/browse/chosen-files.js'
@@ -223,36 +224,18 @@ async function withWarnings({autopilot, command, flags}: BackupCommand, backup: 
   return backup
 }
 
-/**
- * Runs an operation on a backup. If the backup is damaged or unreadable, retries with each of its copies at other
- * destinations, unless `--from` selects one. Never falls back to an older backup, but names it in the hint.
- */
+/** Returns the reader of a command, which falls back to other replicas unless `--from` selects one. */
+export function readerOf({autopilot, command, flags, service}: BackupCommand): ReplicaReader {
+  return flags.from === undefined ? anyReplica(autopilot, service, (text) => command.warning(text)) : onlyReplica
+}
+
+/** Runs an operation on a backup with `readerOf`. If no replica is readable, the hint names an older backup. */
 export function withCopies<T>(
   context: BackupCommand,
   backup: Backup,
   use: (replica: Backup) => PromiseLike<Result<T, Failure>>,
 ): ResultAsync<T, Failure> {
-  const {autopilot, command, flags, service} = context
-  const faultOf = (result: Result<T, Failure>): Failure | undefined =>
-    result.isErr() && isReplicaAtFault(result.error) && !autopilot.signal.aborted ? result.error : undefined
-
-  const useInTurn = async (): Promise<Result<T, Failure>> => {
-    let replica = backup
-    let result = await use(replica)
-    if (faultOf(result) === undefined || flags.from !== undefined) return result
-
-    for await (const copy of copiesOf(autopilot, service, backup)) {
-      const next = copy.place === undefined ? 'the primary backup' : `the copy in ${copy.place}`
-      await command.warning(`${replica.place ?? replica.id}: ${faultOf(result)?.message}; using ${next}`)
-      replica = copy
-      result = await use(replica)
-      if (faultOf(result) === undefined) break
-    }
-
-    return result
-  }
-
-  return new ResultAsync(useInTurn()).mapErr((failed) => withOlderBackupHint(context, backup, failed))
+  return readerOf(context)(backup, use).mapErr((failed) => withOlderBackupHint(context, backup, failed))
 }
 
 /** If a backup could not be read, adds the command that uses the next older backup to the failure. */

@@ -6,6 +6,7 @@ import {homelab, inSequence, type Advice} from '../../domain/text/advice.js'
 import {backupWarnings, shortBackupId} from '../backup/catalog/selection.js'
 import {problemOf} from '../backup/catalog/verdict.js'
 import {externalRefusal, isExternalBackup} from '../backup/external.js'
+import {reachableBackups} from '../backup/lookup.js'
 import type {RestoreJob} from '../backup/restore-job.js'
 import {previewRestore} from '../backup/restore-preview.js'
 import type {Autopilot} from '../core/autopilot.js'
@@ -14,6 +15,7 @@ import {folderHost, resolveTarget} from '../core/settings/host-folder.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import type {Backup} from '../core/state/catalog-records.js'
 import {isPlainPath} from '../platforms/files/in-place/tree.js'
+import {anyReplica} from '../platforms/files/replicas.js'
 import {findPart} from '../restore/browse/listing.js'
 import {chooseForRestore} from '../restore/choice.js'
 import {questionTexts} from '../restore/question.js'
@@ -92,20 +94,27 @@ export function planRestoreAction(
       })
     }
 
-    const {backup} = verdict
-    const isExternal = isExternalBackup(backup)
+    const isExternal = isExternalBackup(verdict.backup)
     if (isExternal && target.target === undefined) {
-      return err(externalRefusal(backup, unusedFolder(autopilot, service, home), file))
+      return err(externalRefusal(verdict.backup, unusedFolder(autopilot, service, home), file))
     }
 
-    const part =
-      file === undefined ? undefined : yield* findPart(autopilot, service, backup, {wanted: file, isExact: true})
-    const order = {...target, from: backup, ...defined({part})}
-    const plan = await previewRestore(autopilot, service, order, id !== undefined, true)
+    let order: RestoreJob = {...target, from: verdict.backup}
+    const read = anyReplica(autopilot, service)
+    const plan = await read(verdict.backup, (from) =>
+      safeTry(async function* () {
+        const part =
+          file === undefined ? undefined : yield* findPart(autopilot, service, from, {wanted: file, isExact: true})
+        // A second attempt at a guest would have to know the tasks and the safety copy of the first.
+        order = {...target, from, ...defined({part}), ...(capabilities.toFolder && {mayUseCopies: true})}
+        return previewRestore(autopilot, service, order, id !== undefined, true, (time) => clock.text(time))
+      }),
+    )
+    const backup = order.from
     const shown = {
       ...texts,
       command: restoreCommands([service.name, '--backup', shortBackupId(backup.id)], commands),
-      fields: [backupField(clock, found, backup, isInDoubt), ...fields],
+      fields: [backupField(clock, reachableBackups(autopilot, service, found), backup, isInDoubt), ...fields],
     }
     const isTaken = plan.isErr() && plan.error.kind === 'already-exists' && target.as !== undefined
     if (isTaken && typed['as'] === undefined && attempt < MAX_NAMES) {
@@ -119,7 +128,7 @@ export function planRestoreAction(
     }
 
     const {confirmation, missing, text, warnings} = yield* plan
-    const isEmpty = missing?.folders.length === 0
+    const isEmpty = missing?.folders.length === 0 && missing.unknown === undefined
     const ofBackup = [...backupWarnings(backup, autopilot.timing.now()), ...warnings]
     return ok({
       ...shown,
@@ -176,13 +185,13 @@ function backupField(
   chosen: Backup,
   isInDoubt: (id: string) => boolean,
 ): Field {
-  const known = found.filter(({from, place}) => from === undefined && place === undefined)
-  const options = [chosen, ...known.filter(({id}) => id !== chosen.id)]
+  const options = [chosen, ...found.filter(({from, run}) => from === undefined && run !== chosen.run)]
     .sort((a, b) => b.time - a.time)
     .map((backup) => {
-      const {heldBy, id, state, time} = backup
+      const {heldBy, id, place, state, time} = backup
       const words = [
         clock.dateAndAge(time),
+        place && `copy in ${place}`,
         heldBy && 'held',
         state !== 'ok' && state,
         problemOf(backup) && 'has a problem',
@@ -214,7 +223,7 @@ function targetOf(
 ): Result<TargetChoice, Failure> {
   const {capabilities} = autopilot.drivers.source(service)
   const {asNewGuest, partInPlace} = capabilities
-  const {as = '', to} = form
+  const [as = '', to] = [form['as']?.trim(), form['to']?.trim()]
   if (asNewGuest) {
     return ok({
       target: {inPlace: false, ...(as !== '' && {as})},

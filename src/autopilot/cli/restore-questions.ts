@@ -7,6 +7,7 @@ import {counted} from '../../domain/text/lines.js'
 import {formatSize} from '../../domain/text/size.js'
 import {formatTime} from '../../domain/time/format.js'
 import {problemOf} from '../backup/catalog/verdict.js'
+import {reachableBackups} from '../backup/lookup.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {MissingFiles} from '../core/drivers/restorer.js'
 import {isWithin} from '../core/programs/paths.js'
@@ -185,8 +186,8 @@ async function searchCandidates(
   command.progress.start(`search the backups of ${service.name}`)
   const {found, gaps, verdict} = await command.unwrap(chooseForRestore(autopilot, service, {}))
   const preferred = optionsOf(verdict).at(-1)!.backup
-  const usable = found.filter(({state}) => state !== 'damaged').toSorted((a, b) => b.time - a.time)
-  const backups = [preferred, ...usable.filter(({id}) => id !== preferred.id)]
+  const usable = reachableBackups(autopilot, service, found).filter(({state}) => state !== 'damaged')
+  const backups = [preferred, ...usable.filter(({run}) => run !== preferred.run)]
   const hasSingleFiles = !service.isRemoved && autopilot.drivers.source(service).capabilities.partInPlace
   const candidates: Candidate[] = []
   const failures = new Set<string>()
@@ -205,7 +206,7 @@ async function searchCandidates(
 
   const searched = compact(candidates.map(({missing}) => missing))
   for (const problem of searched[0]?.problems ?? []) await command.warning(problem)
-  if (searched.length > 0 && searched.every(({folders}) => folders.length === 0)) {
+  if (searched.length > 0 && searched.every(({folders, unknown}) => folders.length === 0 && !unknown)) {
     command.note(`No file can be put back: searched ${counted(searched.length, 'backup')} for missing files.`)
   }
 

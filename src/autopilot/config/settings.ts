@@ -162,9 +162,15 @@ export function autopilotSettings(
       ...enabled.flatMap((service) => untestableCheckWarnings(service)),
       ...missingFolderWarnings(backup, enabled),
       ...urlAsFolderWarnings(backup),
+      ...dashboardPathWarnings(raw.dashboard?.url),
       ...(rule !== undefined && knowsAllServices ? unusedUpdateExcept(rule, services, known) : []),
     ],
   }
+}
+
+function dashboardPathWarnings(url = ''): string[] {
+  const path = URL.parse(url)?.pathname.replace(/\/+$/, '')
+  return path ? [`dashboard.url has the path ${path}, but paths do not work. Use a host name or port of its own`] : []
 }
 
 /** Warns if services have files to back up but neither `backup.root` nor `backup.repository` is set. */

@@ -1,14 +1,14 @@
 /** Turns the results of health checks into reports for the ledger. */
 
 import {homelab, prose, type Prose} from '../../domain/text/advice.js'
-import {shortList} from '../../domain/text/lines.js'
+import {firstLineOf, shortList} from '../../domain/text/lines.js'
 import {formatDuration} from '../../domain/time/duration.js'
 import {healthStep, nextStep} from '../core/alert.js'
 import {checkText, isInconclusive} from '../core/settings/check-outcome.js'
 import type {Health} from '../core/settings/health.js'
 import {SPACE} from '../core/settings/monitored.js'
 import {recovered, type Ledger} from '../problems/ledger.js'
-import type {Report} from '../problems/problem.js'
+import type {Problem, Report} from '../problems/problem.js'
 import {healthSubject} from '../problems/subject.js'
 import {NO_RESPONSE} from './this-machine.js'
 import type {Timeline} from './unstable.js'
@@ -55,8 +55,7 @@ export function reportHealth(
       ...failed.map((result) => reportOf(result, all, before.get(result.health.name))),
       ...unstable.map((result) => instabilityReport(result, ledger)),
     ].map(withNote),
-    ({isUnstable, subject}) =>
-      recovered(isUnstable ? 'it is stable again' : recoveryText(all.get(subject.name)!, before.get(subject.name))),
+    (problem) => recovered(recoveryText(problem, all.get(problem.subject.name)!, before.get(problem.subject.name))),
   )
 }
 
@@ -95,12 +94,17 @@ function reportOf({health, observation}: Judged, all: ReadonlyMap<string, Health
   return kind === 'component' ? {...report, title: 'needs attention'} : report
 }
 
-function recoveryText({kind, since}: Health, last: Health | undefined): string {
+function recoveryText({isUnstable, occurrences}: Problem, {kind, since}: Health, last: Health | undefined): string {
+  if (isUnstable) return 'it is stable again'
   if (last?.state === 'unknown') return 'the health check can run again, and it passes'
   if (last?.state !== 'down') return 'the health check passes again'
   if (kind === 'file') return 'the daemon has loaded the file'
   if (kind === 'certificate') return 'the certificate no longer expires soon'
 
   const duration = formatDuration((since - last.since) / 1000)
-  return `${SPACE.has(kind) ? 'lasted' : 'was down for'} ${duration}: ${last.problem}`
+  if (SPACE.has(kind)) return `lasted ${duration}: ${last.problem}`
+
+  // Later checks may have failed for another reason, such as a service that was still starting.
+  const first = occurrences.find(({code, since}) => since === last.since && code !== 'check_failed')
+  return `was down for ${duration}: ${first === undefined ? last.problem : firstLineOf(String(first.text))}`
 }

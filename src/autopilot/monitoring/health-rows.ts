@@ -3,6 +3,7 @@ import type {Prose} from '../../domain/text/advice.js'
 import {AWAITS_REPORT, type HealthState, type Health} from '../core/settings/health.js'
 import {serviceOf, SPACE} from '../core/settings/monitored.js'
 import type {ServiceChecks} from '../core/settings/settings.js'
+import type {Flapping} from '../problems/flapping.js'
 import {isOutage, type Problem} from '../problems/problem.js'
 import {isMonitored, isSameSubject} from '../problems/subject.js'
 
@@ -54,11 +55,16 @@ export function healthRows(checked: readonly Health[], uptime: ReadonlyMap<strin
     .sort((a, b) => ORDER.indexOf(a.state) - ORDER.indexOf(b.state))
 }
 
-/** Marks the rows of the services that are up, but have an open problem because they are unstable. */
-export function withUnstable(rows: readonly HealthRow[], open: readonly Problem[]): HealthRow[] {
-  const marked = rows.map((row) => {
+/** Marks the rows of the services that are up, but keep failing, crashing or going down. */
+export function withUnstable(rows: HealthRow[], open: readonly Problem[], flapping: readonly Flapping[]): HealthRow[] {
+  const marked = rows.map((row): HealthRow => {
+    if (row.state !== 'up') return row
+
     const problem = open.find(({isUnstable, subject}) => isUnstable && subject.name === row.name)
-    return problem === undefined || row.state !== 'up' ? row : {...row, ...problemRow(problem)}
+    if (problem !== undefined) return {...row, ...problemRow(problem)}
+
+    const outages = flapping.find(({service}) => service === row.name)
+    return outages === undefined ? row : {...row, state: 'unstable', problem: outages.text}
   })
   return marked.sort((a, b) => ORDER.indexOf(a.state) - ORDER.indexOf(b.state))
 }

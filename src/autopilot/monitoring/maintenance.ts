@@ -6,7 +6,7 @@ import type {Autopilot} from '../core/autopilot.js'
 import {monitored, serviceOf, type Monitored} from '../core/settings/monitored.js'
 import type {AutopilotSettings} from '../core/settings/settings.js'
 
-/** A service's name covers its components. A node's name covers its storages, and its guests while it is down. */
+/** A service's name covers its components. A node's name covers its storages. The monitor adds its guests. */
 export function isCovered(subject: Monitored, name: string): boolean {
   const isOfNode = ['capacity', 'node', 'storage'].includes(subject.kind) && subject.key.split('/')[0] === name
   return subject.name === name || serviceOf(subject) === name || isOfNode

@@ -50,7 +50,7 @@ export interface HealthRules {
   readonly failureThreshold: number
   readonly successThreshold: number
   /** True if a service is in a maintenance window, so that its failures are expected. */
-  readonly inMaintenance: (item: Monitored) => boolean
+  readonly inMaintenance: (item: Monitored & Partial<Pick<Observation, 'dependsOn'>>) => boolean
 }
 
 /**
@@ -102,7 +102,11 @@ export function evaluateHealth(
     const root = observation.problem === undefined ? observation : rootOf(observation)
     const {count, state} = next(observation, last, root, rules)
     const broken = state === 'down' || state === 'failing' || state === 'unknown'
-    const same = last?.state === state || (broken && last?.state === 'failing')
+    // An outage that outlasts its window began in that window.
+    const outlasts = last?.state === 'maintenance' && (broken || state === 'unreachable')
+    const same = last?.state === state || (broken && last?.state === 'failing') || outlasts
+    // What is down keeps its reason while it cannot be checked, as a node cannot while it boots.
+    const keepsReason = state === 'down' && (observation.problem === undefined || isUnchecked(observation))
     return {
       kind,
       key,
@@ -112,8 +116,7 @@ export function evaluateHealth(
       since: same ? last.since : at,
       checkedAt: at,
       ...defined({
-        problem:
-          (observation.problem && checkText(observation.problem)) ?? (state === 'down' ? last?.problem : undefined),
+        problem: (keepsReason ? last?.problem : undefined) ?? (observation.problem && checkText(observation.problem)),
         cause: root.name === name ? undefined : monitored(root.kind, root.key),
         responseMs: observation.responseMs,
       }),
@@ -161,7 +164,9 @@ export function isUndecided({cause, count, state}: Health, all: ReadonlyMap<stri
   return state === 'failing' || (state === 'down' && count > 0)
 }
 
-export function isOpen({durationMs, schedule}: MaintenanceWindow, now: number, timeZone: string): boolean {
+/** Returns when an open window ends, in ms since 1970. Undefined if it is not open. */
+export function windowEnd(window: MaintenanceWindow, now: number, timeZone: string): number | undefined {
+  const {durationMs, schedule} = window
   const start = nextScheduled(schedule, (now - durationMs) / 1000, timeZone)
-  return start !== undefined && start * 1000 <= now
+  return start !== undefined && start * 1000 <= now ? start * 1000 + durationMs : undefined
 }

@@ -8,6 +8,7 @@ import {jsonOutput} from '../../domain/text/suggestions.js'
 import {withCreatedAt, withWholeSeconds} from '../../domain/time/output.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {stepOutput} from '../core/runs/output.js'
+import {Outbox} from '../notifications/outbox.js'
 import {visitorOf} from './dashboard/access/guard.js'
 import {Changes} from './dashboard/data/changes.js'
 import type {ClusterCache} from './dashboard/data/cluster-cache.js'
@@ -41,7 +42,7 @@ export interface DataSources {
 /** Adds the routes of the JSON API and the Prometheus metrics. */
 export function addApi(app: Hono, autopilot: Autopilot, site: Site, sources: DataSources): void {
   const {cluster, facts, pushUrl, slow} = sources
-  const changes = new Changes(autopilot.state, facts, site.onError)
+  const changes = new Changes(autopilot.state, facts, site.onError, () => autopilot.part(Outbox).countWaiting())
   const metrics = new Metrics(autopilot, facts, cluster)
 
   app.get('/api/v1/services', (c) => json(c, facts.services()))

@@ -12,6 +12,7 @@ import {
   type HealthRow,
 } from '../../autopilot/monitoring/health-rows.js'
 import {Monitor, withDependencies} from '../../autopilot/monitoring/monitor.js'
+import {flappingServices} from '../../autopilot/problems/flapping.js'
 import {listFlags} from '../../cli/flags.js'
 import {asPercent, asTime} from '../../cli/output/human.js'
 import {EXIT_CODES} from '../../domain/failure.js'
@@ -64,7 +65,7 @@ export default class AutopilotCheck extends AutopilotCommand {
       .filter(({subject}) => argv.length === 0 || chosen.some(({name}) => name === subject.service))
     const rows: (Omit<HealthRow, 'since'> & Partial<HealthRow>)[] = [
       ...ha,
-      ...withUnstable(results, open),
+      ...withUnstable(results, open, flappingServices(ledger, settings.cooldownMs, this.runtime.now())),
       ...uncheckedRows(open, checked),
     ]
     if (rows.some(({state}) => BROKEN.has(state))) this.endWith(EXIT_CODES['check-failed'])

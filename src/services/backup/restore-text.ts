@@ -17,10 +17,13 @@ interface RestoreFacts extends Omit<RestoredGuest, 'safetyCopy' | 'source'> {
 }
 
 /** The steps of a restore. */
-export function restoreSteps(prepared: PreparedRestore): string {
+export function restoreSteps(
+  prepared: PreparedRestore,
+  timeText: (timeMs: number) => string = formatTimeWithZone,
+): string {
   const {backup, node, plan, request, route, running, safetyStorage = backup.storage, target, type} = prepared
   const {safetyCopy, start = target !== undefined && running, vmid} = request
-  const source = `${backup.volume} (${formatTimeWithZone(backup.time)})`
+  const source = `${backup.volume} (${timeText(new Date(backup.time).getTime())})`
   const label = vmid === undefined ? `${plan.name} with a free VMID` : guestLabel({name: plan.name, type, vmid})
   return [
     ...(target === undefined

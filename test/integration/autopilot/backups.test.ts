@@ -550,6 +550,26 @@ describe('autopilot', () => {
     expect([result.run, result.summary]).to.deep.equal([id, {ok: 1, failed: 0}])
   })
 
+  it('resume copies all backups of the run, also those from before the interruption', async () => {
+    const waits = `until test -e ${home}/go; do touch ${home}/waits; sleep 0.05; done`
+    const service = {type: 'generic', backup_paths: [file()]}
+    const services = [
+      {name: 'early', ...service},
+      {name: 'late', ...service, pre: waits},
+    ]
+    const backup = {root: `${home}/backups`, copies: [{name: 'usb', root: `${home}/usb`}]}
+    fs.writeFileSync(file(), JSON.stringify({backup, services}))
+    const running = homelab.start('autopilot backup run --parallel 1 --json')
+    while (!fs.existsSync(`${home}/waits`)) await new Promise(setImmediate)
+    running.signal('SIGINT')
+    const {run} = (await running).json()
+    fs.writeFileSync(`${home}/go`, '')
+
+    expect((await homelab.json(`autopilot resume ${run}`)).results[0]).to.deep.include({copies: ['usb']})
+    const listed: {place?: string; service: string}[] = await homelab.json('autopilot backup list')
+    expect(listed.filter(({place}) => place === 'usb').map(({service}) => service)).to.have.members(['early', 'late'])
+  })
+
   it('resume finishes an interrupted restore before newer runs of the same service', async () => {
     const services = [{name: 'photos', type: 'generic', backup_paths: [file()]}]
     fs.writeFileSync(file(), JSON.stringify({backup: {root: `${home}/backups`}, services}))

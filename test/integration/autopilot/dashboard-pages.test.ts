@@ -73,6 +73,24 @@ describe('the pages of the dashboard and their commands', () => {
     })
   })
 
+  it("a restore's plan uses the configured time zone, and trims the target folder", async () => {
+    const zone = {timezone: 'Asia/Kolkata', dashboard: {url: 'https://lab.example.org/homelab/'}}
+    configure([photos(), {name: 'dns', type: 'lxc'}], zone)
+    expect((await homelab.run('autopilot validate')).stderr).to.contain('dashboard.url has the path /homelab,')
+    await homelab.run('autopilot backup run photos')
+    const [{createdAt}] = await homelab.json('autopilot backup list dns')
+    const time = new Date(createdAt).toLocaleString('en-GB', {
+      timeZone: zone.timezone,
+      dateStyle: 'medium',
+      timeStyle: 'short',
+    })
+    await withDaemon(homelab, async (visitor) => {
+      expect(await visitor.read('/services/dns/do/restore')).to.contain(`(${time})`)
+      const {html} = await visitor.open(`/services/photos/do/restore?to=+${at('out')}+`)
+      expect(html).to.contain(`name="to" value="${at('out')}"`)
+    })
+  })
+
   it('a run keeps its finding after that has closed', async () => {
     configure([photos()])
     await homelab.run('autopilot backup run')
@@ -105,6 +123,7 @@ describe('the pages of the dashboard and their commands', () => {
       expect(await visitor.read('/services/dns'))
         .to.contain('Roll back')
         .and.contain('a reboot is required')
+        .and.contain('updated, not confirmed')
       await visitor.run('/services/dns/do/rollback')
       expect(await visitor.read('/services/dns')).not.to.contain('Roll back')
       return updated

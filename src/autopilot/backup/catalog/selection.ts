@@ -10,6 +10,8 @@ const AWAITS_SERVER = {state: 'unverified', reason: 'the backup server has not v
 export interface BackupChoice {
   /** The ID of the backup to choose, complete or shortened. Default: the newest usable backup. */
   readonly id?: string
+  /** The run that `id` stands for, if that is known without its replica. */
+  readonly run?: string | undefined
   /** Considers only backups up to this time, in ms since 1970. */
   readonly before?: number
   /** True if `id` may name a snapshot that the owner made with restic itself. */
@@ -60,14 +62,8 @@ export function foreignBackup(service: string, listed: Listed, from: string | un
  * @param backups ordered by destination, closest first
  */
 export function selectBackup(backups: readonly Backup[], choice: BackupChoice, now: number): Backup | undefined {
-  const {before = Infinity, id} = choice
-  if (id !== undefined) {
-    const named = backups.filter((backup) => matchesId(backup.id, id))
-    // Refuse an ambiguous short ID, because anyone who can write to the destination could plant a backup with the same
-    // short ID.
-    const isAmbiguous = named.some((backup) => backup.id !== named[0]?.id)
-    return isAmbiguous ? undefined : named.sort((a, b) => distrustRank(a) - distrustRank(b))[0]
-  }
+  const {before = Infinity, id, run} = choice
+  if (id !== undefined) return selectById(backups, id, run)
 
   // The real age of a backup with a date in the future is unknown.
   const rank = (backup: Backup): number => 2 * distrustRank(backup) + Number(isInFuture(backup.time, now))
@@ -80,6 +76,32 @@ export function selectBackup(backups: readonly Backup[], choice: BackupChoice, n
   }
 
   return best
+}
+
+/** Selects the replica that has an ID. If that is damaged or gone, selects the best signed replica of its backup. */
+function selectById(backups: readonly Backup[], id: string, run: string | undefined): Backup | undefined {
+  const matching = backups.filter((backup) => matchesId(backup.id, id))
+  // Refuse an ambiguous short ID, because anyone who can write to the destination could plant a backup with the same
+  // short ID.
+  if (matching.some((backup) => backup.id !== matching[0]?.id)) return undefined
+
+  const [named] = bestFirst(matching)
+  if (named !== undefined && named.state !== 'damaged') return named
+
+  const signed = backups.filter(
+    (other) => other.run === (named?.run ?? run) && other.from === named?.from && !other.isUnauthenticated,
+  )
+  return bestFirst(named === undefined ? signed : [named, ...signed])[0]
+}
+
+/** Returns the best replica of each backup, newest first. Of equal replicas, the earlier one wins. */
+export function bestReplicas(replicas: readonly Backup[]): Backup[] {
+  const groups = Map.groupBy(bestFirst(replicas), ({run}) => run)
+  return Array.from(groups.values(), ([best]) => best!).sort((a, b) => b.time - a.time)
+}
+
+function bestFirst(replicas: readonly Backup[]): Backup[] {
+  return replicas.toSorted((a, b) => distrustRank(a) - distrustRank(b))
 }
 
 /** True if a backup belongs to this service, was made by this installation, and has no known fault. */

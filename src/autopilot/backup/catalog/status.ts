@@ -181,9 +181,16 @@ function statusOf(view: TestView, service: ServiceSettings, records: Records): S
   const {current, latest} = testHistory(view, service, records.tests)
   const update = readUpdateFacts(view, service, health, records.now)
 
+  const starts = healthState !== undefined && healthState !== 'up' && isStarting(state, name, records.now)
+
   // The most urgent comes first.
   const problems = compact([
     interruptedRestore(state, name),
+    // The last check may be from before the start.
+    starts &&
+      healthState !== 'maintenance' &&
+      health?.problem !== undefined &&
+      'no check has passed since it was started',
     health?.state === 'failing' && instability,
     health?.state !== 'maintenance' && health?.problem,
     stepProblem(failedStep(state, service, facts.isOwn ? 0 : facts.savedAt)),
@@ -210,7 +217,7 @@ function statusOf(view: TestView, service: ServiceSettings, records: Records): S
     ...backupDetails(facts, records.now),
     ...muteOf(state, name),
     ...((instability ?? flapping) !== undefined && {isUnstable: true}),
-    ...(healthState && healthState !== 'up' && isStarting(state, name, records.now) && {isStarting: true}),
+    ...(starts && {isStarting: true}),
     ...defined({
       updates: (service.update && records.updates.get(name))?.filter((found) => found.state === undefined).length,
       updateWarning: update.warning,

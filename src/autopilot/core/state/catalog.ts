@@ -244,6 +244,12 @@ export class Catalog {
     this.database.run(sql, ...this.key(target), id, address, medium)
   }
 
+  /** Returns the ID and the run of each recorded replica of a service, also on disks that were swapped out. */
+  replicaIds(service: string): {readonly id: string; readonly run: string}[] {
+    const sql = "select id, replica ->> '$.receipt.run' as run from replicas where service = ? and json_valid(replica)"
+    return this.database.all(sql, service).map((row) => ({id: String(row['id']), run: String(row['run'])}))
+  }
+
   /** True if a service has a backup at any destination. */
   hasReplicas(service: string): boolean {
     return this.database.get('select 1 from replicas where service = ?', service) !== undefined

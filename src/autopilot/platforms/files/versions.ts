@@ -3,14 +3,15 @@
 import {createHash} from 'node:crypto'
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
-import {shortBackupId} from '../../backup/catalog/selection.js'
+import {bestReplicas, shortBackupId} from '../../backup/catalog/selection.js'
 import {isExternalBackup} from '../../backup/external.js'
-import {gapWarning, listBackups, searchBackups} from '../../backup/lookup.js'
+import {gapWarning, listBackups, reachableBackups, searchBackups} from '../../backup/lookup.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {targetsOf} from '../../core/settings/target.js'
 import type {Backup} from '../../core/state/catalog-records.js'
+import {anyReplica} from './replicas.js'
 import {listFiles} from './restore-part.js'
 
 export interface Version {
@@ -48,18 +49,15 @@ export function findVersions(
     const {backups, warnings} = yield* trustedBackups(autopilot, service).orElse((failed) =>
       failed.kind === 'not-found' && snapshots.length > 0 ? ok({backups: [], warnings: [] as string[]}) : err(failed),
     )
-    const searched = new Set<string>()
+    const readReplica = anyReplica(autopilot, service, (text) => warnings.push(text))
     const versions: Version[] = []
     for (const backup of [...backups, ...snapshots]) {
-      if (searched.has(backup.run)) continue
-
-      const read = await versionIn(autopilot, service, backup, path)
+      const read = await readReplica(backup, (replica) => versionIn(autopilot, service, replica, path))
       if (read.isErr()) {
         warnings.push(`cannot search the backup ${shortBackupId(backup.id)}: ${read.error.message}`)
         continue
       }
 
-      searched.add(backup.run)
       const version = read.value
       if (version === undefined || versions.some(({fingerprint}) => fingerprint === version.fingerprint)) continue
 
@@ -76,7 +74,8 @@ function trustedBackups(autopilot: Autopilot, service: ServiceSettings) {
   return searchBackups(autopilot, service).map(({found, newest, unsearched}) => {
     const isAsTrusted = ({from, isUnauthenticated, state}: Backup): boolean =>
       state !== 'damaged' && from === newest.from && isUnauthenticated === newest.isUnauthenticated
-    return {backups: found.filter(isAsTrusted).sort((a, b) => b.time - a.time), warnings: unsearched.map(gapWarning)}
+    const backups = reachableBackups(autopilot, service, found).filter(isAsTrusted)
+    return {backups, warnings: unsearched.map(gapWarning)}
   })
 }
 
@@ -88,7 +87,7 @@ async function ownersSnapshots(autopilot: Autopilot, service: ServiceSettings): 
     found.push(...(await listBackups(autopilot, target, {withExternal: true}).unwrapOr([])))
   }
 
-  return found.filter(isExternalBackup).sort((a, b) => b.time - a.time)
+  return bestReplicas(found.filter(isExternalBackup))
 }
 
 /** Returns the version of a path in one backup, or undefined if it has no files there. Fails like `listFiles`. */

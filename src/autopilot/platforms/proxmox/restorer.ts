@@ -130,7 +130,7 @@ function plan(
       })
       return ok({
         preview,
-        text: restoreSteps(prepared),
+        text: restoreSteps(prepared, request.timeText),
         isPartial: staysStopped(prepared.volumes),
         warnings,
         ...defined({confirmation: restoreQuestion(prepared)}),

@@ -1,12 +1,13 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import {isNewer, isTrusted, shortBackupId} from '../../backup/catalog/selection.js'
-import {knownBackups} from '../../backup/lookup.js'
+import {reachableBackups} from '../../backup/lookup.js'
 import {previewRestore} from '../../backup/restore-preview.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
-import {primaryTarget} from '../../core/settings/target.js'
 import type {Backup, FileEntry} from '../../core/state/catalog-records.js'
+import {unknownText} from '../../platforms/files/in-place/lossy-files.js'
+import {anyReplica} from '../../platforms/files/replicas.js'
 import {entriesIn, type FolderEntry} from './folders.js'
 
 export interface DeletedEntry extends FolderEntry {
@@ -48,8 +49,10 @@ export function findDeleted(
   {backup, folder, isThorough}: Search,
 ): ResultAsync<DeletedFiles, Failure> {
   const seen = new Set<string>()
+  const warnings: string[] = []
   const search = (from: Backup): ResultAsync<DeletedEntries, Failure> =>
     previewRestore(autopilot, service, {from, inPlace: false, missing: [folder]}, true)
+      .andTee(({missing}) => missing?.unknown && from === backup && warnings.push(unknownText(missing.unknown)))
       .map(({missingEntries = []}) => [...missingEntries])
       .orElse((failed) => (failed.kind === 'not-found' ? ok([]) : err(failed)))
       .map((missing) => {
@@ -58,16 +61,15 @@ export function findDeleted(
         return {backup: from, entries}
       })
 
-  const known = knownBackups(autopilot, primaryTarget(autopilot.settings, service))
-  const older = known.filter((other) => isTrusted(other) && isNewer(backup, other))
+  const older = reachableBackups(autopilot, service, []).filter((other) => isTrusted(other) && isNewer(backup, other))
   const searched = older.filter(
     ({heldBy = []}, index) => isThorough || index === 0 || heldBy.some((holder) => holder !== 'baseline'),
   )
   return safeTry(async function* () {
     const found = [yield* search(backup)]
-    const warnings: string[] = []
+    const read = anyReplica(autopilot, service, (text) => warnings.push(text))
     for (const other of searched) {
-      const result = await search(other)
+      const result = await read(other, search)
       if (result.isOk()) found.push(result.value)
       else warnings.push(`cannot search the backup ${shortBackupId(other.id)}: ${result.error.message}`)
     }

@@ -19,11 +19,13 @@ import {FileTable} from '../../backup/changes/file-table.js'
 import {readTable} from '../../backup/inspect.js'
 import {searchBackups, targetOf} from '../../backup/lookup.js'
 import type {Autopilot} from '../../core/autopilot.js'
+import type {FileQuery} from '../../core/drivers/destination.js'
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
 import {collectGarbage, collecting} from '../../core/programs/garbage.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {Backup} from '../../core/state/catalog-records.js'
+import {onlyReplica, type ReplicaReader} from '../../platforms/files/replicas.js'
 import {listFiles} from '../../platforms/files/restore-part.js'
 import {candidatePaths} from './listing.js'
 
@@ -40,6 +42,7 @@ export interface BackupDiff {
 interface DiffRequest extends Pick<BackupDiff, 'earlier' | 'later'> {
   /** The only file or folder to compare. It may be relative to one of the service's folders. */
   readonly wanted?: string | undefined
+  readonly reader?: ReplicaReader
 }
 
 /**
@@ -56,23 +59,26 @@ export function backupBefore(
     .orElse((failed) => (failed.kind === 'not-found' ? ok(undefined) : err(failed)))
 }
 
-/** Compares the file lists of two backups. Fails like `listFiles`, and with `not-found` if neither has the wanted path. */
+/**
+ * Compares the file lists of two backups. The result names the replicas that were read. Fails like `listFiles`, and with
+ * `not-found` if neither has the wanted path.
+ */
 export function diffBackups(
   autopilot: Autopilot,
   service: ServiceSettings,
-  {earlier, later, wanted}: DiffRequest,
+  {reader = onlyReplica, wanted, ...chosen}: DiffRequest,
 ): ResultAsync<BackupDiff, Failure> {
-  const paths = wanted === undefined ? undefined : candidatePaths(service, later, {wanted})
+  const paths = wanted === undefined ? undefined : candidatePaths(service, chosen.later, {wanted})
   const store = new FileStore()
-  function read(backup: Backup | undefined): ResultAsync<FileTable, Failure> {
-    if (backup === undefined) return okAsync(new FileTable(store))
-    return readTable((query) => listFiles(autopilot, service, backup, {...query, ...defined({paths})}), store)
+  function read(replica: Backup): ResultAsync<[Backup, FileTable], Failure> {
+    const list = (query: FileQuery) => listFiles(autopilot, service, replica, {...query, ...defined({paths})})
+    return readTable(list, store).map((table) => [replica, table])
   }
 
   return safeTry(async function* () {
-    const before = yield* read(earlier)
+    const [later, after] = yield* reader(chosen.later, read)
     collectGarbage()
-    const after = yield* read(later)
+    const [earlier, before] = chosen.earlier ? yield* reader(chosen.earlier, read) : [undefined, new FileTable(store)]
     const scope = paths === undefined ? '/' : paths.find((folder) => hasPath(after, folder) || hasPath(before, folder))
     if (scope === undefined) {
       return fail('not-found', `the compared backups of ${service.name} do not contain ${wanted}`, {
@@ -80,7 +86,8 @@ export function diffBackups(
       })
     }
 
-    const modified = yield* modifiedFiles(autopilot, service, {earlier, later})
+    // The lists may come from a cache, so damage can show only now.
+    const modified = yield* reader(later, (replica) => modifiedFiles(autopilot, service, {earlier, later: replica}))
     const files: FileChange[] = []
     for (const file of collecting(changesBetween(before, after, modified))) {
       if (isWithin(file.path, scope)) files.push(file)

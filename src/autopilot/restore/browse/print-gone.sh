@@ -1,11 +1,12 @@
 # Finds the paths that are gone. Below a folder that the login cannot enter, none is.
 #
 # Arguments: absolute paths
-# Output: each such path, ending with NUL
+# Output: for each path, 1 if it is gone, and otherwise 0
 # Runs: on the host of a service, as its login, which is often root
 
 for path; do
   if [ -e "$path" ] || [ -L "$path" ]; then
+    printf 0
     continue
   fi
 
@@ -13,5 +14,5 @@ for path; do
   while [ -n "$parent" ] && [ ! -e "$parent" ]; do
     parent=${parent%/*}
   done
-  [ ! -x "${parent:-/}" ] || printf '%s\0' "$path"
+  if [ -x "${parent:-/}" ]; then printf 1; else printf 0; fi
 done

@@ -11,6 +11,7 @@ import {isExternalBackup} from '../../backup/external.js'
 import {gapWarning, searchBackups, skippedWarnings} from '../../backup/lookup.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
+import {anyReplica} from '../../platforms/files/replicas.js'
 import {findVersions} from '../../platforms/files/versions.js'
 import {findDeleted} from '../../restore/browse/deleted.js'
 import {backupBefore, diffBackups} from '../../restore/browse/diff.js'
@@ -64,12 +65,15 @@ export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showErro
     const {gaps, service, verdict} = found.value
     if ('offers' in verdict) return ask(c, 'files', service, {...verdict, skipped: [...gaps, ...verdict.skipped]})
 
-    const doubts = backupWarnings(verdict.backup, fresh.timing.now())
-    const choice = {...verdict, warnings: [...gaps, ...verdict.warnings, ...doubts]}
-    const opened = await browser.open(fresh, service, choice.backup, c.req.query('path'))
+    const read = anyReplica(fresh, service)
+    const opened = await read(verdict.backup, (replica) =>
+      browser.open(fresh, service, replica, c.req.query('path')).map((folder) => ({backup: replica, folder})),
+    )
     if (opened.isErr()) return showError(c, opened.error)
 
-    const folder = opened.value
+    const {backup, folder} = opened.value
+    const warnings = [...gaps, ...verdict.warnings, ...backupWarnings(backup, fresh.timing.now())]
+    const choice = {...verdict, backup, warnings}
     const search = {backup: choice.backup, folder: folder.path, isThorough: c.req.query('search') === 'all'}
     const {partInPlace} = fresh.drivers.source(service).capabilities
     const canPutFilesBack = partInPlace === true && !isExternalBackup(choice.backup)
@@ -125,15 +129,16 @@ export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showErro
     const page = await safeTry(async function* () {
       const service = yield* serviceOf(c)
       const id = c.req.query('backup')
-      const {newest: later, unsearched} = yield* searchBackups(fresh, service, defined({id}))
-      const earlier = yield* backupBefore(fresh, service, later)
-      const diff = yield* diffBackups(fresh, service, {earlier, later, wanted: path})
+      const {newest, unsearched} = yield* searchBackups(fresh, service, defined({id}))
+      const request = {earlier: yield* backupBefore(fresh, service, newest), later: newest, wanted: path}
+      const diff = yield* diffBackups(fresh, service, {...request, reader: anyReplica(fresh, service)})
+      const {earlier, later} = diff
       const canRestore = (file: string) =>
         earlier !== undefined && canPutBack(fresh, service, {backup: earlier, path: file})
       const warnings = [
         ...unsearched.map(gapWarning),
         ...(id === undefined ? skippedWarnings(fresh, service, later) : []),
-        ...compact([later, earlier]).flatMap((backup) => backupWarnings(backup, fresh.timing.now())),
+        ...new Set(compact([later, earlier]).flatMap((backup) => backupWarnings(backup, fresh.timing.now()))),
         ...(earlier === undefined ? [] : skippedWarnings(fresh, service, earlier, later.time - 1)),
       ]
       return ok({service: service.name, diff, path, canRestore, warnings})
@@ -149,7 +154,10 @@ export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showErro
     const {service, verdict} = found.value
     if ('offers' in verdict) return ask(c, 'download', service, verdict)
 
-    const prepared = await download(fresh, service, verdict.backup, c.req.query('path') ?? '')
+    const read = anyReplica(fresh, service)
+    const prepared = await read(verdict.backup, (replica) =>
+      download(fresh, service, replica, c.req.query('path') ?? ''),
+    )
     return prepared.match(
       ({content, name, sizeBytes}) => {
         // Abort the connection on a read error. Otherwise the response would end normally, and a truncated download

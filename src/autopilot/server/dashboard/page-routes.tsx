@@ -49,6 +49,7 @@ export function addPages(app: Hono, autopilot: Autopilot, pages: Pages, sources:
         offline={offlineDestinations(autopilot)}
         infrastructure={facts.infrastructure()}
         cluster={snapshot}
+        windows={facts.openWindows()}
         next={facts.nextJobs()}
         transfers={facts.transfers()}
         updates={updateOverview(autopilot)}
@@ -131,7 +132,10 @@ export function addPages(app: Hono, autopilot: Autopilot, pages: Pages, sources:
 
   app.get('/runs', (c) => {
     const hasLog = visitorOf(c)?.token.scope === ROUTE_SCOPES['GET /log']
-    return show(c, <RunsPage runs={facts.runs()} next={facts.nextJobs()} hasLog={hasLog} clock={clock()} />)
+    const runs = facts
+      .runs()
+      .map((run) => ({...run, names: autopilot.state.steps(run.run).map(({service}) => service)}))
+    return show(c, <RunsPage runs={runs} next={facts.nextJobs()} hasLog={hasLog} clock={clock()} />)
   })
   // This form can only start backups, because every other kind of job must be previewed and confirmed first.
   app.post('/runs', (c) => {
@@ -177,11 +181,9 @@ export function addPages(app: Hono, autopilot: Autopilot, pages: Pages, sources:
     return entries.isOk() ? show(c, <LogPage entries={entries.value} clock={clock()} />) : showError(c, entries.error)
   })
   app.get('/configuration', (c) => {
-    const {settings} = autopilot
-    return show(
-      c,
-      <ConfigurationPage file={settings.file} warnings={configWarnings(settings)} text={configurationText(settings)} />,
-    )
+    const {fileProblem, settings} = autopilot
+    const contents = {warnings: configWarnings(settings), text: configurationText(settings)}
+    return show(c, <ConfigurationPage file={settings.file} problem={fileProblem} {...contents} />)
   })
 }
 

@@ -1,5 +1,4 @@
 import {Args, Flags} from '@oclif/core'
-import {okAsync, type ResultAsync} from 'neverthrow'
 import {backupWarnings, shortBackupId} from '../../../autopilot/backup/catalog/selection.js'
 import {
   growthOf,
@@ -8,7 +7,7 @@ import {
   type FolderChanges,
 } from '../../../autopilot/backup/changes/diff.js'
 import {chooseBackup} from '../../../autopilot/backup/lookup.js'
-import {backupFlags, chosenBackup, warnAboutSkipped, withCopies} from '../../../autopilot/cli/chosen-backup.js'
+import {backupFlags, chosenBackup, readerOf, warnAboutSkipped} from '../../../autopilot/cli/chosen-backup.js'
 import {AutopilotCommand} from '../../../autopilot/cli/command.js'
 import {limited, limitFlag} from '../../../autopilot/cli/file-limit.js'
 import type {Autopilot} from '../../../autopilot/core/autopilot.js'
@@ -21,7 +20,6 @@ import type {Column} from '../../../cli/output/columns.js'
 import {asBytes} from '../../../cli/output/human.js'
 import {limitHeapGrowth} from '../../../cli/process/heap.js'
 import {defined} from '../../../domain/defined.js'
-import type {Failure} from '../../../domain/failure.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
 import {formatTime} from '../../../domain/time/format.js'
 import {momentAt} from '../../../domain/time/moment.js'
@@ -113,19 +111,13 @@ export default class AutopilotBackupDiff extends AutopilotCommand {
     }
 
     this.progress.start(`compare the backups of ${service.name}`)
-    const compared = withCopies(context, chosen, (replica) => {
-      const found: ResultAsync<Backup | undefined, Failure> =
-        other === undefined ? backupBefore(autopilot, service, replica) : okAsync(other)
-      return found.andThen((second) =>
-        diffBackups(autopilot, service, {...inOrder(replica, second), wanted: flags.path}),
-      )
-    })
-    const diff = await this.unwrap(compared)
+    const second = other ?? (await this.unwrap(backupBefore(autopilot, service, chosen)))
+    const request = {...inOrder(chosen, second), wanted: flags.path, reader: readerOf(context)}
+    const diff = await this.unwrap(diffBackups(autopilot, service, request))
     this.progress.stop()
 
     const {earlier, later, totals} = diff
-    const second = other ?? earlier
-    const doubts = second === undefined ? [] : backupWarnings(second, autopilot.timing.now(), later.place)
+    const doubts = second === undefined ? [] : backupWarnings(second, autopilot.timing.now(), chosen.place)
     for (const doubt of doubts) await this.warning(doubt)
     if (other === undefined && earlier !== undefined) await warnAboutSkipped(context, earlier, later.time - 1)
 

@@ -1,9 +1,9 @@
-import {Args} from '@oclif/core'
+import {Args, Flags} from '@oclif/core'
 import {backupWarnings, shortBackupId} from '../../../autopilot/backup/catalog/selection.js'
 import {isExternalBackup, leftOutNotes, type LeftOutPath} from '../../../autopilot/backup/external.js'
 import {chooseBackup} from '../../../autopilot/backup/lookup.js'
 import {removedServices} from '../../../autopilot/backup/removed.js'
-import {warnAboutLosses} from '../../../autopilot/cli/chosen-backup.js'
+import {readerOf, warnAboutLosses} from '../../../autopilot/cli/chosen-backup.js'
 import {AutopilotCommand} from '../../../autopilot/cli/command.js'
 import {limited, limitFlag} from '../../../autopilot/cli/file-limit.js'
 import {restoreLine} from '../../../autopilot/cli/restore-line.js'
@@ -47,6 +47,11 @@ export default class AutopilotBackupFind extends AutopilotCommand {
   static override strict = false
   static override flags = {
     backup: textFlag('Search only this backup, or this restic snapshot of yours, whatever its paths.', 'ID'),
+    from: Flags.string({
+      description: 'Search its copy at this destination.',
+      dependsOn: ['backup'],
+      helpValue: 'PLACE',
+    }),
     ...limitFlag,
     ...listFlags,
   }
@@ -67,7 +72,7 @@ export default class AutopilotBackupFind extends AutopilotCommand {
     let matches: Match[] = []
     let searched = 0
     const leftOut = new Map<string, LeftOutPath>()
-    const id = flags.backup
+    const {backup: id, from} = flags
     if (id !== undefined && services.length !== 1) {
       this.fail('usage', '--backup needs one service', {
         hint: 'Name it after the pattern. For your own snapshot, any will do',
@@ -75,13 +80,16 @@ export default class AutopilotBackupFind extends AutopilotCommand {
     }
 
     for (const service of services) {
-      const backup =
-        id === undefined ? id : await this.unwrap(chooseBackup(autopilot, service, {id, withExternal: true}))
+      const choice = {withExternal: true, ...defined({id, from})}
+      const backup = id === undefined ? id : await this.unwrap(chooseBackup(autopilot, service, choice))
+      if (backup?.place !== undefined && from === undefined) await this.warning(`using the copy in ${backup.place}`)
+
+      const reader = readerOf({command: this, autopilot, service, flags})
       this.progress.start(`search the backups of ${service.name}`)
       const onProgress = (number: number, total: number): void =>
         this.progress.update(`search the backups of ${service.name}`, (number - 1) / total, `${number} of ${total}`)
       const found = await this.unwrap(
-        searchFiles(autopilot, service, pattern, {backup, onProgress, withExternal: true}),
+        searchFiles(autopilot, service, pattern, {backup, onProgress, reader, withExternal: true}),
       )
       for (const entry of found.leftOut) leftOut.set(entry.path, leftOut.get(entry.path) ?? entry)
 

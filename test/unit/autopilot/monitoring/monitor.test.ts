@@ -367,6 +367,36 @@ describe('monitoring', () => {
     expect(await lab.check(service('web'), service('db'))).to.deep.equal({web: 'maintenance', db: 'down'})
     expect(lab.reported).to.deep.equal(['db service_down: db does not answer'])
   })
+
+  it("a node's window covers the guests that are shut down on it, and no others", async () => {
+    const services = ['db', 'web'].map((name) => service(name, {guest: {type: 'vm'}}))
+    const maintenance = [{schedule: '*:*', durationMs: 60_000, services: ['pve2']}]
+    lab.settings = {...lab.settings, maintenance, services}
+    lab.set(({guests}) => ({guests: guests.map((guest) => ({...guest, status: 'stopped'}))}))
+    expect(await lab.check(...services)).to.include({db: 'down', web: 'maintenance'})
+    expect(lab.reported).to.have.length(1)
+  })
+
+  it('an outage that outlasts its window keeps its real start and its first reason', async () => {
+    const setStatus = (status: 'offline' | 'online', stalled: string[] = []) =>
+      lab.set(({nodes}) => ({nodes: nodes.map((node) => (node.node === 'pve2' ? {...node, status} : node)), stalled}))
+    const maintenance = [{schedule: '*:*', durationMs: 60_000, services: ['pve2']}]
+    lab.settings = {...lab.settings, cluster: true, maintenance}
+    setStatus('offline')
+    await lab.check()
+    const start = lab.health.last().get('node pve2')!.since
+    lab.timing.advance(3_600_000)
+    lab.settings = {...lab.settings, maintenance: []}
+    expect(await lab.check()).to.include({'node pve2': 'down'})
+    expect(lab.state.ledger.open()[0]).to.include({openedAt: start})
+
+    setStatus('online', ['pve2'])
+    await lab.check()
+    setStatus('online')
+    await lab.check()
+    expect(lab.reported.at(-1)).to.match(/was down for 1h .*: pve2 is offline$/)
+  })
+
   it('keeps quiet while a service is updated, but not while it is backed up', async () => {
     lab.state.addRun('a', 'update', ['web'])
     lab.state.startStep('a', 'web')

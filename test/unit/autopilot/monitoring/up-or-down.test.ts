@@ -8,7 +8,12 @@ import {AutopilotState} from '../../../../src/autopilot/core/state/state.js'
 import {isExternal} from '../../../../src/autopilot/monitoring/checks/probe.js'
 import {daysUntilFull} from '../../../../src/autopilot/monitoring/forecast.js'
 import {reportHealth} from '../../../../src/autopilot/monitoring/health-problems.js'
-import {isOpen, isUndecided, evaluateHealth, type Observation} from '../../../../src/autopilot/monitoring/up-or-down.js'
+import {
+  windowEnd,
+  isUndecided,
+  evaluateHealth,
+  type Observation,
+} from '../../../../src/autopilot/monitoring/up-or-down.js'
 import {checkKindOf} from '../../../../src/autopilot/platforms/check-kinds.js'
 import {memoryDatabase} from '../../../helpers/autopilot/memory-database.js'
 import {followLedger} from '../../../helpers/autopilot/problems.js'
@@ -137,11 +142,12 @@ describe('health', () => {
 
 describe('maintenance windows', () => {
   it('a maintenance window is open from its start for its duration', () => {
+    const end = Date.parse('2026-01-04T04:00:00Z')
     const open = (time: string) =>
-      isOpen({schedule: 'sun 03:00', durationMs: 2 * 3600 * SECOND}, Date.parse(time), 'Europe/Berlin')
+      windowEnd({schedule: 'sun 03:00', durationMs: 2 * 3600 * SECOND}, Date.parse(time), 'Europe/Berlin')
     expect(
       ['2026-01-04T01:59:59Z', '2026-01-04T02:00:00Z', '2026-01-04T03:59:59Z', '2026-01-04T04:00:00Z'].map(open),
-    ).to.deep.equal([false, true, true, false])
+    ).to.deep.equal([undefined, end, end, undefined])
   })
 })
 

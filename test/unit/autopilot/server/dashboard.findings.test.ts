@@ -247,10 +247,10 @@ describe('findings in the dashboard', () => {
     autopilot.catalog.saveFinding(NOTICE)
     const restore = {outcome: 'ok', endedAt: NOW, result: {backup: `backup-${BACKUPS}`, target: '/home/ann/restored'}}
     sinon
-      .stub(autopilot.state, 'lastStep')
+      .stub(autopilot.state, 'stepsOf')
       .callThrough()
-      .withArgs('db', 'restore')
-      .returns(restore as never)
+      .withArgs('db', sinon.match.any, ['restore'])
+      .returns([restore] as never)
     expect(await get('/'))
       .to.contain('That backup was restored to /home/ann/restored')
       .and.not.contain(NOTICE.advice)
@@ -281,13 +281,26 @@ describe('findings in the dashboard', () => {
       const missing = {files, folders: [{path, files}], differing: 0, problems: []}
       const restore = {outcome: 'ok', endedAt: NOW, result: {backup: `backup-${BACKUPS}`, missing}}
       sinon
-        .stub(autopilot.state, 'lastStep')
+        .stub(autopilot.state, 'stepsOf')
         .callThrough()
-        .withArgs('db', 'restore')
-        .returns(restore as never)
+        .withArgs('db', sinon.match.any, ['restore'])
+        .returns([restore] as never)
       expect(await get('/')).to.contain(isRestored ? 'Missing files were restored' : NOTICE.advice)
     })
   }
+
+  it('two findings both say that their files are back, until a restore is undone', async () => {
+    const restores = ['/srv', '/music'].map((path, index) => {
+      autopilot.catalog.saveFinding({...NOTICE, id: `aaa11${index}`, subject: path})
+      const missing = {files: 12, folders: [{path, files: 12}], differing: 0, problems: []}
+      return {outcome: 'ok', endedAt: NOW, result: {backup: `backup-${BACKUPS}`, missing}}
+    })
+    const steps = sinon.stub(autopilot.state, 'stepsOf').callThrough().withArgs('db', sinon.match.any, ['restore'])
+    steps.returns(restores as never)
+    expect((await get('/')).match(/Missing files were restored/g)).to.have.length(2)
+    steps.returns([{outcome: 'ok', endedAt: NOW, result: {undone: 'run'}}, ...restores] as never)
+    expect(await get('/')).not.to.contain('Missing files were restored')
+  })
 
   it('the next steps of a finding name the config file and the context', async () => {
     const hints = new Hints('linux', 'attic').with((words) => withConfigFile(words, '/etc/lab.yaml'))
@@ -469,6 +482,7 @@ describe('findings in the dashboard', () => {
       )()
       expect([await cards('Open alerts'), outbox.waiting()]).to.deep.equal([[], []])
       expect((await cards('Resolved')).join()).to.match(/^good db: [^,]+$/)
+      expect(await get('/alerts')).to.contain('only the alert was sent to phone')
     })
 
     it('the alerts page shows findings about the cluster, but nothing about a removed service', async () => {

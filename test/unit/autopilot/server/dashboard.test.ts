@@ -317,6 +317,14 @@ describe('dashboard', () => {
     expect([await leaving.status(), await staying.status(), await revoked.status()]).to.deep.equal([401, 200, 401])
   })
 
+  it('names the header to pass on if a proxy has rewritten Host', async () => {
+    const response = await ask('/', {Origin: 'https://lab.lan', 'Sec-Fetch-Site': 'same-origin'}, {method: 'POST'})
+    expect(response.status).to.equal(403)
+    expect(await response.text())
+      .to.contain('must pass on the Host header')
+      .and.not.contain('other websites')
+  })
+
   it('refuses names that point here without being allowed, and pages of other websites', async () => {
     const {cookie, path} = await logIn()
     const key = /name="key" value="([^"]+)"/.exec(await read('/runs'))?.[1] ?? ''
@@ -555,6 +563,19 @@ describe('dashboard', () => {
     const [event, data, ...rest] = text.replace(': \n\n', '').trim().split('\n')
     expect([event, rest]).to.deep.equal(['event: service', []])
     expect(JSON.parse(data!.replace('data: ', ''))).to.include({name: HOSTILE, health: 'down', problem: HOSTILE})
+  })
+
+  it('tells open pages when a waiting alert has been sent', async () => {
+    const records = state.tables(OutboxRecords)
+    records.add(
+      {id: '1', event: 'backup_failed', severity: 'warning', service: 'db', text: 'full', createdAt: NOW},
+      'phone',
+    )
+    const reader = (await ask('/api/v1/events', bearer)).body!.pipeThrough(new TextDecoderStream()).getReader()
+    await reader.read()
+    records.update('phone', ['1'], {sentAt: NOW})
+    expect((await reader.read()).value).to.equal('event: alerts\ndata: {"waiting":0}\n\n')
+    await reader.cancel()
   })
 
   it('shows what needs attention first', async () => {

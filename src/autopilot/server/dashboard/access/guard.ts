@@ -24,6 +24,7 @@ interface Visitor {
 
 const READING: ReadonlySet<string> = new Set(['GET', 'HEAD'])
 const RECHECK_MS = 1000
+const PROXY_HINT = 'A reverse proxy must pass on the Host header. In nginx: proxy_set_header Host $http_host;'
 
 const HEADERS = {
   'Cache-Control': 'no-store',
@@ -59,6 +60,11 @@ export function sameOriginOnly({hosts}: Access): MiddlewareHandler {
     const isChange = !READING.has(c.req.method)
     // Browsers set `Sec-Fetch-Site` when another website has triggered the request.
     const site = c.req.header('Sec-Fetch-Site') ?? 'same-origin'
+    // The browser sees only one website, so something in between has changed the header.
+    if (isForeign && site === 'same-origin') {
+      return refuse(c, failure('permission', `the Host header "${host}" differs from the Origin`, {hint: PROXY_HINT}))
+    }
+
     if (isForeign || (isChange && ((origin === undefined && bearerOf(c) === undefined) || site !== 'same-origin'))) {
       return refuse(c, failure('permission', 'requests from other websites are refused'))
     }

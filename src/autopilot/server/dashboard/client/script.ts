@@ -71,7 +71,7 @@ function keepFresh(): void {
 
   const listen = (): EventSource => {
     const source = new EventSource(`${SESSION}/api/v1/events`)
-    for (const event of ['run', 'service', 'transfers']) source.addEventListener(event, refreshSoon)
+    for (const event of ['alerts', 'run', 'service', 'transfers']) source.addEventListener(event, refreshSoon)
 
     // Refresh after every reconnect, because the page may have missed events while it was disconnected.
     source.addEventListener('open', () => {

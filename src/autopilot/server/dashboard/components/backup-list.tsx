@@ -1,8 +1,10 @@
+import {compact} from '../../../../domain/compact.js'
 import {counted} from '../../../../domain/text/lines.js'
 import {formatSize} from '../../../../domain/text/size.js'
 import {leftOutNotes} from '../../../backup/external.js'
 import type {Backup} from '../../../core/state/catalog-records.js'
-import type {BackupRow, ServiceDetails} from '../data/facts.js'
+import type {BackupRow} from '../data/backup-rows.js'
+import type {ServiceDetails} from '../data/facts.js'
 import type {PageClock} from '../data/page-clock.js'
 import type {AllBackups} from '../data/slow-facts.js'
 import {Text, Warnings} from './advice.js'
@@ -22,19 +24,19 @@ interface BackupListProps {
   readonly clock: PageClock
 }
 
-/** A backup at the primary destination, or one that only `backup list` knows. */
-type Row = BackupRow & Partial<Pick<Backup, 'externalPaths' | 'from' | 'place'>>
+/** A recorded backup, or one that only `backup list` knows. */
+type Row = BackupRow & Partial<Pick<Backup, 'externalPaths' | 'from'>>
 
-/**
- * Lists the backups of a service by date and age. Older backups are collapsed, except for those kept from deletion. A
- * copy is listed only if the primary destination lacks its backup.
- */
+/** Lists each backup of a service once, with its places. Older backups are collapsed, except for those kept from deletion. */
 export function BackupList(props: BackupListProps) {
   const {all, service} = props
   const known = new Set(service.backups.map(({run}) => run))
-  const others = (all?.backups ?? [])
-    .filter(({from, place, run}) => (from ?? place) !== undefined && !known.has(run))
-    .map((backup): Row => ({...backup, time: new Date(backup.time).toISOString()}))
+  const foreign = (all?.backups ?? []).filter(({from, run}) => from !== undefined && !known.has(run))
+  const others = [...Map.groupBy(foreign, ({from, run}) => `${run} ${from}`).values()].map((places): Row => ({
+    ...places[0]!,
+    time: new Date(places[0]!.time).toISOString(),
+    places,
+  }))
   const backups = [...service.backups, ...others].sort((a, b) => Date.parse(b.time) - Date.parse(a.time))
   const expanded = backups.filter(({heldBy}, index) => index < MAX_EXPANDED || heldBy !== undefined)
   const older = backups.filter((row) => !expanded.includes(row))
@@ -77,7 +79,7 @@ function BackupTable({backups, clock, hasFiles, service}: BackupListProps & {rea
         </tr>
       </thead>
       <tbody>
-        {backups.map(({externalPaths, from, heldBy = [], id, place, reason, sizeBytes, state, time}) => (
+        {backups.map(({externalPaths, from, heldBy = [], id, places, reason, sizeBytes, state, time}) => (
           <tr>
             <th scope="row" title={id}>
               {clock.text(Date.parse(time))}{' '}
@@ -87,8 +89,8 @@ function BackupTable({backups, clock, hasFiles, service}: BackupListProps & {rea
             </th>
             <td>
               <State tone={BACKUP_TONES[state]}>{state}</State>
-              {place !== undefined && <small> copy in {place}</small>}
               {from !== undefined && <small> from {from}</small>}
+              <Places places={places} isOwn={from === undefined} />
               {reason !== undefined && <p class="detail">{reason}</p>}
               {heldBy.map((holder) => (
                 <Hold holder={holder} />
@@ -106,6 +108,20 @@ function BackupTable({backups, clock, hasFiles, service}: BackupListProps & {rea
         ))}
       </tbody>
     </table>
+  )
+}
+
+/** Names the destinations that have a backup, and marks a backup that only one of them has. */
+function Places({isOwn, places}: Pick<Row, 'places'> & {readonly isOwn: boolean}) {
+  const texts = places.map(({place, state}) => {
+    const name = place === undefined ? 'primary' : `copy in ${place}`
+    return state === 'ok' || places.length === 1 ? name : `${name} (${state})`
+  })
+  const mark = places[0]?.place === undefined ? 'no copy' : 'no other copy'
+  return (
+    <div class="quiet" title={compact(places.map(({reason}) => reason)).join('\n')}>
+      <small>{texts.join(' · ')}</small> {isOwn && places.length === 1 && <span class="badge">{mark}</span>}
+    </div>
   )
 }
 

@@ -29,7 +29,7 @@ export const toneOfHealth = (state: HealthState | 'warning' | undefined): Tone =
 export function runState(run: RunRow & {readonly active: boolean}): [Tone, string] {
   const {active, outcome, waitsFor} = run
   if (outcome === 'ok') return done(run)
-  if (outcome === 'failed') return ['bad', 'failed']
+  if (outcome === 'failed') return run.isDiskOffline ? ['idle', 'disk offline'] : ['bad', 'failed']
   return active ? ['busy', 'running'] : ['warn', waitsFor ? WAITING_TEXTS[waitsFor] : 'interrupted']
 }
 
@@ -47,9 +47,10 @@ const STEP_STATES: Readonly<Record<Exclude<StepRow['outcome'], 'missed' | 'ok'>,
   done: ['idle', 'done'],
 }
 
-export function stepState({outcome, result = {}}: StepRow): [Tone, string] {
+export function stepState({kind, outcome, result = {}}: StepRow & Pick<RunRow, 'kind'>): [Tone, string] {
   const {findings = [], reason, warnings = []} = result
   if (outcome === 'ok') return done({findings: findings.length, warnings: warnings.length})
+  if (kind === 'copy' && outcome === 'failed' && reason === 'folder-away') return ['idle', 'disk offline']
   return outcome === 'missed'
     ? ['warn', WAITING_TEXTS[reason === 'folder-away' ? 'disk' : 'retry']]
     : STEP_STATES[outcome]

@@ -49,9 +49,11 @@ export function overallTone(service: ServiceView): Tone {
 export function healthLabel(service: ServiceView): string {
   const {health, isNodeOffline, power} = service
   if (isNodeOffline && health === undefined) return 'node offline'
-  return power === 'stopped' && !isNodeOffline && !service.isStarting
-    ? 'stopped'
-    : (healthText(service) ?? 'not monitored')
+
+  // "stopped" would pass for a planned stop.
+  const hasFailed = health === 'down' || health === 'failing'
+  const isStopped = power === 'stopped' && !hasFailed && !isNodeOffline && !service.isStarting
+  return isStopped ? 'stopped' : (healthText(service) ?? 'not monitored')
 }
 
 const LABEL_TONES = dictionary<Tone>({starting: 'busy', stopped: 'stopped', unstable: 'warn'})

@@ -113,9 +113,7 @@ function ServiceRows({clock, columns, destinations, explained, hoursOf, offline,
         </th>
         <td role="cell" class="health">
           {hours !== undefined && <UptimeStrip hours={hours} to={clock.now} cells={STRIP_HOURS} cellMs={HOUR_MS} />}
-          <span class={health === 'down' && service.power !== 'stopped' ? 'bad' : undefined}>
-            {healthLabel(service)}
-          </span>
+          <span class={healthLabel(service) === 'down' ? 'bad' : undefined}>{healthLabel(service)}</span>
         </td>
         <td role="cell" data-label="Backup">
           <BackupState service={service} clock={clock} />

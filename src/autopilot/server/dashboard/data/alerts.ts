@@ -116,7 +116,7 @@ function entryBase(autopilot: Autopilot, problem: Problem) {
     .part(Outbox)
     .deliveriesOf(problem)
     .map((delivered) => {
-      const lacksAllClear = closed?.event !== undefined && delivered.phase !== 'ends'
+      const lacksAllClear = closed !== undefined && delivered.phase !== 'ends'
       return `${lacksAllClear ? 'only the alert was ' : ''}${deliveryText(delivered)}`
     })
   return {

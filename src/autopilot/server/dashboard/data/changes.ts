@@ -4,6 +4,7 @@ import type {AutopilotState} from '../../../core/state/state.js'
 import type {Facts, ServiceRow} from './facts.js'
 
 type StateChange =
+  | {readonly event: 'alerts'; readonly data: {readonly waiting: number}}
   | {readonly event: 'run'; readonly data: RunRow}
   | {readonly event: 'service'; readonly data: ServiceRow}
 
@@ -29,6 +30,7 @@ export class Changes {
     private readonly state: AutopilotState,
     private readonly facts: Facts,
     private readonly onError: (error: Error) => void,
+    private readonly countWaitingAlerts: () => number,
   ) {}
 
   /** Adds a listener, and returns a function that removes it. */
@@ -69,6 +71,7 @@ export class Changes {
     const current: StateChange[] = [
       ...this.facts.runs(RECENT_RUNS).map((data) => ({event: 'run', data}) as const),
       ...this.facts.services().map((data) => ({event: 'service', data}) as const),
+      {event: 'alerts', data: {waiting: this.countWaitingAlerts()}},
     ]
     const before = this.known
     this.known = new Map(current.map((change) => [keyOf(change), JSON.stringify({...change.data, ...VOLATILE_FIELDS})]))
@@ -77,5 +80,6 @@ export class Changes {
 }
 
 function keyOf({data, event}: StateChange): string {
+  if (event === 'alerts') return event
   return `${event} ${event === 'run' ? data.run : data.name}`
 }

@@ -15,8 +15,6 @@ import {
   type ServiceStatus,
 } from '../../../backup/catalog/status.js'
 import {testHistory} from '../../../backup/catalog/test-outcome.js'
-import {withFlaws} from '../../../backup/flaws.js'
-import {knownBackups} from '../../../backup/lookup.js'
 import type {Autopilot} from '../../../core/autopilot.js'
 import {runHistory, runSteps, stepRow, type RunRow, type StepRow} from '../../../core/runs/history.js'
 import {Transfers} from '../../../core/runs/transfers.js'
@@ -24,23 +22,17 @@ import type {Health} from '../../../core/settings/health.js'
 import {isOfService, monitored} from '../../../core/settings/monitored.js'
 import type {ProblemEvent, Severity} from '../../../core/settings/notification.js'
 import type {ServiceSettings} from '../../../core/settings/settings.js'
-import {
-  copyTargets,
-  hasOwnSchedule,
-  primaryTarget,
-  scheduleOf,
-  targetsOf,
-  targetNamed,
-} from '../../../core/settings/target.js'
+import {copyTargets, hasOwnSchedule, scheduleOf, targetsOf, targetNamed} from '../../../core/settings/target.js'
 import type {TransferStatus} from '../../../core/settings/transfer.js'
-import type {Condition} from '../../../core/state/catalog-records.js'
 import {STOP} from '../../../core/state/declared-stop.js'
 import type {CheckedHour} from '../../../core/state/health-records.js'
 import {DELETION_RUN, SERIES_RUN, type RunKind, type ServiceStep} from '../../../core/state/state.js'
 import {currentHealth} from '../../../monitoring/current-health.js'
 import {healthRows, problemRow, type HealthRow} from '../../../monitoring/health-rows.js'
+import {windowEnd} from '../../../monitoring/up-or-down.js'
 import {severityOf, titleOf} from '../../../problems/problem.js'
 import {isSameSubject, type SubjectKind} from '../../../problems/subject.js'
+import {backupRows, type BackupRow} from './backup-rows.js'
 
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS
@@ -82,20 +74,6 @@ interface LastFailure {
   readonly kind: string
   readonly at: string
   readonly message: string
-}
-
-export interface BackupRow {
-  readonly id: string
-  readonly run: string
-  readonly time: string
-  readonly sizeBytes: number
-  readonly state: Condition | 'problem'
-  readonly reason?: string
-  /**
-   * The reasons why the backup must not be pruned: the IDs of unresolved problems, or `baseline` if newer backups are
-   * compared with it to detect lost files.
-   */
-  readonly heldBy?: readonly string[]
 }
 
 /** The time ranges that the health charts offer. `cellMs` is the time that one bar covers. */
@@ -238,11 +216,7 @@ export class Facts {
     if (row === undefined) return err(failure('not-found', `service "${name}" not found`))
 
     const {health, settings, state, timing} = this.autopilot
-    const backups = settings.services
-      .filter((service) => service.name === name)
-      .flatMap((service) =>
-        withFlaws(this.autopilot, service, knownBackups(this.autopilot, primaryTarget(settings, service))),
-      )
+    const service = settings.services.find((candidate) => candidate.name === name)!
     const to = timing.now()
     const {ms} = RANGES[range]
     const from = to - ms
@@ -254,14 +228,7 @@ export class Facts {
     return ok({
       ...row,
       ...(row.isMuted && {muted: row.mutedUntil ?? ''}),
-      backups: backups.map(({heldBy, id, reason, run, sizeBytes, state, time}) => ({
-        id,
-        run,
-        time: new Date(time).toISOString(),
-        sizeBytes,
-        state,
-        ...defined({reason, heldBy}),
-      })),
+      backups: backupRows(this.autopilot, service),
       runs: state.stepsOf(name, SERVICE_RUNS).map((step) => ({run: step.run, kind: step.kind, ...stepRow(step)})),
       restoreTimes: this.restoreTimes(name),
       ...defined({screenshotAt: this.screenshot(name)?.testedAt}),
@@ -304,6 +271,15 @@ export class Facts {
     }
 
     return times.filter(({time}) => time >= timing.now() - RESTORE_HISTORY_MS).sort((a, b) => a.time - b.time)
+  }
+
+  /** Returns the maintenance windows that are open now. `endsAt` is in ms since 1970. */
+  openWindows(): {readonly services?: readonly string[]; readonly endsAt: number}[] {
+    const {settings, timing} = this.autopilot
+    return settings.monitoring.maintenance.flatMap((window) => {
+      const endsAt = windowEnd(window, timing.now(), settings.timeZone)
+      return endsAt === undefined ? [] : [{...window, endsAt}]
+    })
   }
 
   /** Returns the next run of each scheduled job, the earliest first. */

@@ -14,6 +14,8 @@ export interface RootCause {
   readonly isDown: boolean
   /** True for a warning about a service that works. */
   readonly isWarning?: boolean
+  /** True for planned downtime, which needs no attention. */
+  readonly isPlanned?: boolean
   /** Names of the affected services. */
   readonly affected: readonly string[]
   /** Names of the services whose most urgent problem is explained by this root cause. */
@@ -70,7 +72,10 @@ function warnings(services: readonly ServiceRow[]): RootCause[] {
 function singleOutages(services: readonly ServiceRow[], shared: readonly RootCause[]): RootCause[] {
   const named = new Set([...compact(services.map(({cause}) => cause)), ...shared.flatMap(({affected}) => affected)])
   return services
-    .filter(({cause, health, name}) => health === 'down' && cause === undefined && !named.has(name))
+    .filter(
+      ({cause, health, isStarting, name}) =>
+        health === 'down' && !isStarting && cause === undefined && !named.has(name),
+    )
     .map(({name, problem, since}) => ({
       title: outageTitle('service', name, 'down'),
       detail: problem,
@@ -92,7 +97,7 @@ function outages(services: readonly ServiceRow[], infrastructure: readonly Infra
     ...infrastructure.filter(({cause, name, state}) => blamed.has(name) || (state === 'down' && cause === undefined)),
     ...services
       .filter(({name}) => blamed.has(name))
-      .map((row) => ({...row, kind: 'service', state: row.health}) as const),
+      .map((row) => ({...row, kind: 'service', state: row.isStarting ? 'starting' : row.health}) as const),
   ]
   const causes = failed.map(({kind, name, problem, since, state}) => {
     const affected = services.filter(({cause}) => cause === name).map((row) => row.name)
@@ -101,6 +106,7 @@ function outages(services: readonly ServiceRow[], infrastructure: readonly Infra
       detail: problem,
       since,
       isDown: state === 'down',
+      isPlanned: state === 'maintenance',
       affected,
       explained: affected,
     }
@@ -115,7 +121,8 @@ function outageTitle(kind: SubjectKind | undefined, name: string, state: string 
   const isOfService = kind === 'service' || kind === 'component' || kind === 'certificate'
   const subject = isOfService ? name : name.charAt(0).toUpperCase() + name.slice(1)
   if (state === 'up') return `${subject} has just recovered`
-  return `${subject} is ${state === 'down' || state === 'stopped' ? state : 'failing'}`
+  if (state === 'maintenance') return `${subject} is in maintenance`
+  return `${subject} is ${state === 'down' || state === 'starting' || state === 'stopped' ? state : 'failing'}`
 }
 
 /**

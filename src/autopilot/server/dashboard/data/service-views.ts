@@ -5,6 +5,7 @@ import {pathOfSubject} from '../../../backup/changes/wording.js'
 import {repairHint} from '../../../backup/findings.js'
 import {knownFileSystems} from '../../../backup/guest-disks.js'
 import {heldBackups} from '../../../backup/lookup.js'
+import {runOfId} from '../../../backup/replica-ids.js'
 import type {Autopilot} from '../../../core/autopilot.js'
 import type {MissingFolder} from '../../../core/drivers/restorer.js'
 import {overlaps} from '../../../core/programs/paths.js'
@@ -22,6 +23,7 @@ export const THIS_MACHINE = 'this machine'
  * How far Proxmox VE's guest list can lag behind a guest's start or stop. The list is refreshed only every 10 seconds.
  */
 const GUEST_LIST_LAG_MS = 15_000
+const RECENT_RESTORES = 20
 
 /** The data that pages show about a service in addition to its status. */
 interface ServiceContext {
@@ -52,6 +54,8 @@ interface ServiceContext {
   /** The restore that has brought back the data of each finding since the service's last backup, by finding ID. */
   readonly restored: ReadonlyMap<string, Restored | undefined>
 }
+
+type Held = ReturnType<typeof heldBackups>[number]
 
 interface Restored {
   /** The target folder. It is `/` for a restore in place, and undefined if missing files were put back. */
@@ -99,7 +103,7 @@ export function serviceViews<Row extends ServiceRow>(
       restoreFields: new Map(held.map(({finding}) => [finding.id, restoreFields(finding)])),
       damagedRepositories: damagedRepositories(autopilot, service, row),
       ignorable,
-      restored: new Map(held.map(({backup, finding}) => [finding.id, lastRestore(autopilot, finding, backup)])),
+      restored: new Map(held.map((pair) => [pair.finding.id, lastRestore(autopilot, service, pair)])),
     })
   }
 
@@ -122,17 +126,27 @@ function damagedRepositories(
   return damaged
 }
 
-function lastRestore({state}: Autopilot, finding: StoredFinding, held: Backup): Restored | undefined {
-  const {service} = held
-  const {endedAt = 0, outcome, result = {}} = state.lastStep(service, 'restore') ?? {}
-  const {backup, missing, path, target, undone} = result
-  const putBack = missing !== undefined && 'folders' in missing ? missing.folders : []
-  if (backup !== held.id || (target === undefined && !coversLoss(putBack, finding))) return undefined
+/** Returns the restore that has brought back the data of a finding since the last backup. Later ones may be for others. */
+function lastRestore(autopilot: Autopilot, service: ServiceSettings, {backup: held, finding}: Held) {
+  const {state} = autopilot
+  const lastBackup = state.lastStep(service.name, 'backup')
+  const backedUpAt = lastBackup?.outcome === 'ok' ? (lastBackup.startedAt ?? 0) : 0
+  const putBack: MissingFolder[] = []
+  for (const {endedAt = 0, outcome, result = {}} of state.stepsOf(service.name, RECENT_RESTORES, ['restore'])) {
+    const {backup = '', missing, path, target, undone} = result
+    if (endedAt < backedUpAt || undone !== undefined) break
 
-  const isRestored = outcome === 'ok' && path === undefined && undone === undefined
-  const lastBackup = state.lastStep(service, 'backup')
-  const isBackedUp = lastBackup?.outcome === 'ok' && (lastBackup.startedAt ?? 0) > endedAt
-  return isRestored && !isBackedUp ? {target} : undefined
+    const isOfHeld = backup === held.id || runOfId(autopilot, service, backup) === held.run
+    if (outcome === 'ok' && isOfHeld && path === undefined) {
+      if (missing !== undefined && 'folders' in missing) putBack.push(...missing.folders)
+      if (target !== undefined || coversLoss(putBack, finding)) return {target}
+    }
+
+    // A restore in place has replaced what earlier ones brought back.
+    if (target === '/' || result.inPlace === true) break
+  }
+
+  return undefined
 }
 
 /** True if as many files were put back at the path of a finding as it reports deleted. */

@@ -1,20 +1,24 @@
-import type {Prose} from '../../../../domain/text/advice.js'
-import {Text} from '../components/advice.js'
+import {prose, type Prose} from '../../../../domain/text/advice.js'
+import {Text, Warnings} from '../components/advice.js'
 import {Page} from '../components/layout.js'
 
 interface ConfigurationProps {
   readonly file: string
+  /** Why the daemon does not use the file as it is now. */
+  readonly problem: Prose | undefined
   readonly warnings: readonly Prose[]
   /** The settings as YAML, with the same keys as in the config file. */
   readonly text: string
 }
 
-export function ConfigurationPage({file, text, warnings}: ConfigurationProps) {
+export function ConfigurationPage({file, problem, text, warnings}: ConfigurationProps) {
   return (
     <Page title="Configuration" section="/configuration">
       <h1>Configuration</h1>
+      {problem && <Warnings texts={[prose`The changed config file was not applied: ${problem}`]} />}
       <p class="quiet">
-        The settings that the daemon uses: <code>{file}</code> with all defaults filled in. Secrets are hidden.
+        {problem ? 'The daemon still uses these earlier settings from' : 'The settings that the daemon uses:'}{' '}
+        <code>{file}</code> with all defaults filled in. Secrets are hidden.
       </p>
       {warnings.map((warning) => (
         <p class="detail">

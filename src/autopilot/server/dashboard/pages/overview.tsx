@@ -9,7 +9,7 @@ import {Text} from '../components/advice.js'
 import {FilterForm, filterServices, type Filter} from '../components/filter.js'
 import {Findings, openFindings} from '../components/findings.js'
 import {BackUpAllButton} from '../components/form.js'
-import {Ago, Icon, NextJobs, type Tone} from '../components/indicators.js'
+import {Ago, Icon, NextJobs, State, type Tone} from '../components/indicators.js'
 import {Infrastructure} from '../components/infrastructure.js'
 import {Page} from '../components/layout.js'
 import {RootCauses} from '../components/root-causes.js'
@@ -18,13 +18,14 @@ import {ServiceTable, type ServiceTableProps} from '../components/service-table.
 import {TransferList} from '../components/transfers.js'
 import {Updates} from '../components/updates.js'
 import type {ClusterSnapshot} from '../data/cluster-cache.js'
-import type {ScheduledJob} from '../data/facts.js'
+import type {Facts, ScheduledJob} from '../data/facts.js'
 import {rootCauses, type RootCause} from '../data/root-causes.js'
 import type {ServiceView} from '../data/service-views.js'
 
 interface OverviewProps extends Pick<ServiceTableProps, 'clock' | 'hoursOf' | 'offline' | 'services'> {
   readonly infrastructure: readonly HealthRow[]
   readonly cluster: ClusterSnapshot
+  readonly windows: ReturnType<Facts['openWindows']>
   readonly next: readonly ScheduledJob[]
   readonly transfers: readonly TransferStatus[]
   readonly updates: readonly UpdateSummary[]
@@ -36,7 +37,8 @@ export function OverviewPage(props: OverviewProps) {
   const causes = rootCauses(services, infrastructure, props.offline)
   const findings = openFindings(services)
   const shown = filterServices(filter, services)
-  const [tone, title] = headline(services, causes, findings.length)
+  const unplanned = causes.filter(({isPlanned}) => !isPlanned)
+  const [tone, title] = headline(services, unplanned, findings.length)
   const hasWarnings = infrastructure.some(({state}) => state === 'warning')
   return (
     <Page title="Overview" section="/">
@@ -61,6 +63,13 @@ export function OverviewPage(props: OverviewProps) {
       </p>
       {/* This wrapper keeps the search form at the same position, so that a refresh does not take its focus away. */}
       <div>
+        {props.windows.map(({endsAt, services: names}) => (
+          <p>
+            <State tone="idle">
+              The maintenance window{names && ` of ${names.join(', ')}`} ends {clock.at(endsAt)}.
+            </State>
+          </p>
+        ))}
         <RootCauses causes={causes} clock={clock} />
         <Findings findings={findings} isOverview clock={clock} />
         {services.some(({backup, run}) => backup === 'missing' && run === undefined) && <BackUpAllButton />}

@@ -1,8 +1,9 @@
 import {homelab, type Prose} from '../../../../domain/text/advice.js'
+import {shortList} from '../../../../domain/text/lines.js'
 import {formatDuration} from '../../../../domain/time/duration.js'
 import type {MissingFiles} from '../../../core/drivers/restorer.js'
 import {splitProse} from '../../../core/prose-lines.js'
-import {stepRemarks, type StepRow} from '../../../core/runs/history.js'
+import {stepRemarks, type RunRow, type StepRow} from '../../../core/runs/history.js'
 import type {TransferStatus} from '../../../core/settings/transfer.js'
 import {Text} from '../components/advice.js'
 import {Findings, toneOfFinding, type OpenFinding} from '../components/findings.js'
@@ -14,8 +15,10 @@ import {TransferList} from '../components/transfers.js'
 import type {ScheduledJob, Facts, RunDetails} from '../data/facts.js'
 import type {PageClock} from '../data/page-clock.js'
 
+const MAX_NAMES = 3
+
 interface RunsProps {
-  readonly runs: ReturnType<Facts['runs']>
+  readonly runs: readonly (ReturnType<Facts['runs']>[number] & {readonly names: readonly string[]})[]
   readonly next: readonly ScheduledJob[]
   /** True if the user may read the daemon's log. */
   readonly hasLog: boolean
@@ -64,7 +67,9 @@ export function RunsPage({clock, hasLog, next, runs}: RunsProps) {
                   <td>
                     <State tone={tone}>{word}</State>
                   </td>
-                  <td>{counts(run)}</td>
+                  <td class="text">
+                    {shortList(run.names, MAX_NAMES)} {run.names.length > 1 && <small>{counts(run)}</small>}
+                  </td>
                 </tr>
               )
             })}
@@ -76,8 +81,12 @@ export function RunsPage({clock, hasLog, next, runs}: RunsProps) {
 }
 
 /** Returns the results of a run as text: `11 ok, 1 failed`. */
-function counts({failed, ok, open}: Pick<RunDetails, 'failed' | 'ok' | 'open'>): string {
-  const texts = [ok > 0 && `${ok} ok`, failed > 0 && `${failed} failed`, open > 0 && `${open} open`]
+function counts({failed, isDiskOffline, ok, open}: RunRow): string {
+  const texts = [
+    ok > 0 && `${ok} ok`,
+    failed > 0 && `${failed} ${isDiskOffline ? 'skipped' : 'failed'}`,
+    open > 0 && `${open} open`,
+  ]
   return texts.filter((text) => text !== false).join(', ')
 }
 
@@ -131,7 +140,7 @@ export function RunPage({backupTimes, clock, findings, run, serviceOf, transfers
         <tbody>
           {run.steps.map((step) => {
             const ofStep = reported.filter(({finding}) => step.result?.findings?.some(({id}) => id === finding.id))
-            const [stepTone, outcome] = withFindings(stepState(step), ofStep)
+            const [stepTone, outcome] = withFindings(stepState({...step, kind: run.kind}), ofStep)
             const service = serviceOf.get(step.service)
             const backupTime = backupTimes.get(step.summary ?? '')
             return (

@@ -4,6 +4,7 @@ import {counted} from '../../../../domain/text/lines.js'
 import {formatSize} from '../../../../domain/text/size.js'
 import {formatDuration} from '../../../../domain/time/duration.js'
 import type {BackupSchedule} from '../../../backup/catalog/next-backup.js'
+import {stepRemarks} from '../../../core/runs/history.js'
 import type {TransferStatus} from '../../../core/settings/transfer.js'
 import {resultText} from '../../../monitoring/checks/reports.js'
 import type {UpdateSummary} from '../../../updates/overview.js'
@@ -262,7 +263,10 @@ function RecentRuns({clock, service: {runs}}: Pick<ServiceProps, 'clock' | 'serv
                     {step.startedAt === undefined ? 'not started' : <Ago at={step.startedAt} clock={clock} />}
                   </a>
                 </td>
-                <td class="text">{!isBackupId && step.summary}</td>
+                <td class="text">
+                  {!isBackupId && step.summary}
+                  {step.kind === 'update' && step.outcome === 'ok' && <ProblemLines lines={stepRemarks(step)} />}
+                </td>
               </tr>
             )
           })}

@@ -13,6 +13,7 @@ import {copyTargets, primaryTarget, targetsOf} from '../../../../../src/autopilo
 import type {Observation} from '../../../../../src/autopilot/core/state/catalog-records.js'
 import type {Database} from '../../../../../src/autopilot/core/state/database.js'
 import {HealthRecords} from '../../../../../src/autopilot/core/state/health-records.js'
+import {START} from '../../../../../src/autopilot/core/state/recent-start.js'
 import {AutopilotState} from '../../../../../src/autopilot/core/state/state.js'
 import {ClusterWatch} from '../../../../../src/autopilot/monitoring/cluster-health.js'
 import {declareStop} from '../../../../../src/autopilot/monitoring/stops.js'
@@ -28,6 +29,7 @@ import {MemoryCredentials} from '../../../../helpers/autopilot/memory-credential
 import {memoryDatabase} from '../../../../helpers/autopilot/memory-database.js'
 import {outageOf, raise} from '../../../../helpers/autopilot/problems.js'
 import {StubAutopilot} from '../../../../helpers/autopilot/stub-autopilot.js'
+import {textOf} from '../../../../helpers/dashboard-visitor.js'
 import {expectOk} from '../../../../helpers/result.js'
 import {FakeClock} from '../../../../helpers/time/fake-clock.js'
 
@@ -165,6 +167,63 @@ describe('pages of the dashboard', () => {
     expect(page).to.match(/data-label="Backup".*?9h ago.*?data-label="usb".*?9h ago.*?data-label="Test".*?2d ago/)
     expect([iconOf(page, 'db'), iconOf(page, 'lab')]).to.deep.equal(['good', 'stopped'])
     expect(page.match(/<span class="badge">[^<]*/g)).to.deep.equal(['<span class="badge">muted'])
+  })
+
+  it('the overview names an open maintenance window and its end, and its node needs no attention', async () => {
+    const maintenance = [{schedule: '11:30', durationMs: HOUR_MS, services: ['pve2']}]
+    start({...SETTINGS, timeZone: 'UTC', monitoring: {...SETTINGS.monitoring, maintenance}})
+    store(NOW - HOUR_MS)
+    const node = monitored('node', 'pve2')
+    observe(node, {state: 'maintenance', problem: 'pve2 is offline'})
+    observe(monitored('service', 'lab'), {state: 'maintenance', problem: 'no answer', cause: node})
+    expect(textOf(await get('/')))
+      .to.contain('The maintenance window of pve2 ends at 12:30')
+      .and.contain('Node pve2 is in maintenance')
+      .and.not.match(/failing|needs attention/)
+  })
+
+  it('a guest that has stopped by itself is down, and only starting once it is started', async () => {
+    store(NOW - HOUR_MS)
+    observe(monitored('service', 'lab'), {state: 'down', problem: 'VM 101 (lab) is stopped'})
+    expect(await get('/')).to.contain('<span class="bad">down</span>')
+    expect(textOf(await get('/services/lab'))).to.contain('lab down')
+
+    START.set(autopilot.state, 'lab', {at: NOW})
+    for (const path of ['/', '/services/lab']) {
+      expect(textOf(await get(path)))
+        .to.contain('starting')
+        .and.not.match(/is stopped|is down/)
+    }
+  })
+
+  it('Runs names the services, and a copy to an unplugged disk is no failure', async () => {
+    recordRun('restore', NOW - HOUR_MS)
+    autopilot.state.addRun('copy-1', 'copy', ['lab@usb'])
+    autopilot.state.endStep('copy-1', 'lab@usb', 'failed', {message: 'not mounted', reason: 'folder-away'})
+    expect(textOf(await get('/runs')))
+      .to.contain('restore done db')
+      .and.contain('copy disk offline lab@usb')
+    expect(textOf(await get('/runs/copy-1'))).not.to.contain('failed')
+  })
+
+  it('Config says that a broken file was not applied', async () => {
+    expect(await get('/configuration')).not.to.contain('not applied')
+    autopilot.fileProblem = 'line 3 is not valid'
+    expect(textOf(await get('/configuration')))
+      .to.contain('was not applied: line 3 is not valid')
+      .and.not.contain('The settings that the daemon uses')
+  })
+
+  it('a service lists each backup once with its places, and marks one that has no copy', async () => {
+    store(NOW - HOUR_MS)
+    store(NOW - DAY_MS)
+    const [primary, copy] = targetsOf(SETTINGS, SETTINGS.services[0]!)
+    autopilot.catalog.forget(copy!, `backup-${NOW - DAY_MS}`)
+    autopilot.catalog.recordScan(primary!, {message: 'nas is offline', isOffline: true})
+    sinon.stub(SlowFacts.prototype, 'backups').returns({latest: () => undefined} as never)
+    expect(textOf(await get('/services/db')))
+      .to.contain('1h ago ok primary (unverified) · copy in usb')
+      .and.contain('1d ago unverified primary no copy nas is offline')
   })
 
   it('the overview and status call an unstable service unstable', async () => {

@@ -1,0 +1,3 @@
+import {testOddNames} from '../helpers/autopilot/odd-names.js'
+
+describe('names that are not UTF-8, in restic', () => testOddNames('restic'))

@@ -26,6 +26,7 @@ import {readPackages, readProblem} from './package-report.js'
 import {APT_PREVIEW, PACKAGES, rebootTest} from './packages.js'
 import pollJob from './scripts/poll-job.sh'
 import startJob from './scripts/start-job.sh'
+import {checkRestarts, withRepeating, type Restarts} from './unit-restarts.js'
 import {checkUnits, LIST_UNITS, unitBaseline} from './units.js'
 
 /**
@@ -60,6 +61,8 @@ function isScript(update: Installed): update is Script {
 
 /** Installs packages, or runs the update script of a service. */
 export class ProgramInstaller implements Installer {
+  private readonly restarts: Restarts = new Map()
+
   constructor(
     private readonly execute: Execute,
     private readonly update: Installed,
@@ -155,7 +158,8 @@ export class ProgramInstaller implements Installer {
   }
 
   async baseline(): Promise<Result<Baseline, Failure>> {
-    return (await this.execute(LIST_UNITS)).andThen((printed) => unitBaseline(printed))
+    const listed = (await this.execute(LIST_UNITS)).andThen((printed) => unitBaseline(printed))
+    return listed.isErr() ? listed : withRepeating(listed.value, this.execute, this.clock, this.signal)
   }
 
   async probe(baseline?: Baseline): Promise<Result<void, ProbeFailure>> {
@@ -163,7 +167,8 @@ export class ProgramInstaller implements Installer {
       return (await this.execute('true')).map(() => undefined)
     }
 
-    return checkUnits(this.execute, baseline)
+    const checked = await checkUnits(this.execute, baseline)
+    return checked.isErr() ? checked : checkRestarts(this.execute, baseline, this.restarts)
   }
 
   private get name(): string {

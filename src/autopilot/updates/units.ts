@@ -15,10 +15,10 @@ export const LIST_UNITS = namedScript(
 /** Prints a paragraph of `KEY=VALUE` lines for each unit among the arguments. */
 const SHOW_UNITS = namedScript(
   'show-units',
-  'systemctl show -p Id,ActiveState,ConditionResult,TriggeredBy,Type,UnitFileState,WantedBy -- "$@"',
+  'TZ=UTC systemctl show -p Id,ActiveEnterTimestamp,ActiveState,ConditionResult,NRestarts,TriggeredBy,Type,UnitFileState,WantedBy -- "$@"',
 )
 
-type Execute = (script: string, args?: readonly string[]) => Promise<Result<string, Failure>>
+export type Execute = (script: string, args?: readonly string[]) => Promise<Result<string, Failure>>
 type UnitProperties = Readonly<Record<string, string | undefined>>
 
 /** These come and go with logins. In a container without that terminal, a getty restarts forever. */
@@ -54,7 +54,7 @@ export function unitBaseline(printed: string): Result<Baseline, Failure> {
  * Fails with `check-failed` if a unit that ran before an update has failed, has stopped, or waits for its next restart.
  * It also fails if systemd has stopped listing its units.
  */
-export function checkUnits(execute: Execute, {running}: Baseline): ResultAsync<void, ProbeFailure> {
+export function checkUnits(execute: Execute, {repeating = [], running}: Baseline): ResultAsync<void, ProbeFailure> {
   return safeTry<void, ProbeFailure>(async function* () {
     const printed = yield* await execute(LIST_UNITS)
     // systemd does not answer while it restarts after its own update.
@@ -62,7 +62,9 @@ export function checkUnits(execute: Execute, {running}: Baseline): ResultAsync<v
 
     const units = parseUnits(printed).filter(({name}) => running.includes(name))
     const failed = units.filter(({state}) => state === 'failed').map(({name}) => `${name} has failed`)
-    const restarting = units.filter(({detail}) => detail === 'auto-restart').map(({name}) => `${name} keeps restarting`)
+    const restarting = units
+      .filter(({detail, name}) => detail === 'auto-restart' && !repeating.includes(name))
+      .map(({name}) => `${name} keeps restarting`)
     // A unit that the update has removed is `not-found` or `masked`, if it is listed at all.
     const inactive = units.filter(({load = '', state}) => state === 'inactive' && !REMOVED.includes(load))
     const stopped = yield* unitsThatMustRun(
@@ -98,7 +100,8 @@ function startsAtBoot({ConditionResult, Type, UnitFileState = 'enabled', WantedB
   return UnitFileState.startsWith('enabled')
 }
 
-async function showUnits(
+/** Returns the properties of some units, by name. Fails like `execute`. */
+export async function showUnits(
   execute: Execute,
   names: readonly string[],
 ): Promise<Result<ReadonlyMap<string | undefined, UnitProperties>, Failure>> {

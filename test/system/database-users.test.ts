@@ -100,6 +100,21 @@ describeAsRoot('The user that dumps a database in a container', () => {
     expect(await backUpMariadb('mysql')).to.match(/lacks the other accounts.*databases/)
   })
 
+  it("an old dump in MariaDB's data directory is a problem until it is moved", async () => {
+    expect(await backUpMariadb('root')).not.to.contain('part-unsaved')
+    const statusAfterBackup = async () => {
+      await site.homelab('autopilot', 'backup', 'run')
+      return site.homelab('autopilot', 'status', 'photos')
+    }
+
+    site.write('photos/db/old/2026.sql', 'CREATE TABLE notes (id INT);')
+    const {exitCode, stdout} = await statusAfterBackup()
+    expect([exitCode, stdout.includes('old/2026.sql')], stdout).to.deep.equal([10, true])
+
+    fs.renameSync(`${data}/old`, site.at('photos/old'))
+    expect((await statusAfterBackup()).exitCode).to.equal(0)
+  })
+
   it('MariaDB is dumped with all accounts if its container starts as root', async () => {
     expect(await backUpMariadb('root')).not.to.contain('lacks the other accounts')
   })

@@ -18,6 +18,8 @@ xargs -0 sh -c 'find -H "$@" -type f -size +0 -printf "%H\0%C@ %s %i %P\0" 2>/de
 export interface Activity {
   /** A value that changes whenever a file of the database changes. Empty if the database has no files. */
   readonly fingerprint: string
+  /** The files in a data directory that are not empty, relative to it. */
+  readonly names: readonly string[]
   readonly sizeBytes: number
   readonly isIdle: boolean
   readonly hasJournal: boolean
@@ -58,6 +60,7 @@ export function readActivity(
       const fields = own.map((state) => state.split(' ', 2).map(Number))
       return {
         fingerprint: own.toSorted().join('\0'),
+        names: own.map((state) => state.replace(/^(?:\S+ ){3}/, '')),
         sizeBytes: fields.reduce((sum, [, size = 0]) => sum + size, 0),
         isIdle: fields.every(([changedAt = 0]) => Number(now) - changedAt > IDLE_SECONDS),
         hasJournal: journals.some((journal) => states.has(journal)),

@@ -14,6 +14,7 @@ import {captureSqlite, checkIdleSqlite, reportHiddenWals} from './capture-sqlite
 import {withSession} from './connect.js'
 import {writersOf, type Writer} from './containers.js'
 import type {Database} from './engine.js'
+import {foreignFiles} from './engines/mysql/server-files.js'
 import {interruptionOf, whileInterrupted, type InterruptionOptions} from './interruption.js'
 import {engineOf} from './list.js'
 import {remedyFor, type DatabaseCapture, type StagingArea} from './outcome.js'
@@ -124,9 +125,9 @@ function captureWithEngineTools(
     withSession(database, dumper, {host, writers}, (session) =>
       // Always report a problem if the database server is reachable but its dump fails. A failed dump can mean that the
       // database is damaged, so even a consistent copy of its files might be unusable.
-      inPhase('dumping a database', () => captureDump(database, session, stage)).orElse((failed) =>
-        ok({...plain, obstacle: failed, problem: dumpProblem(failed)}),
-      ),
+      inPhase('dumping a database', () => captureDump(database, session, stage))
+        .map((dumped) => ({...dumped, foreignFiles: foreignFiles(dumped, activity.names, stage.service.exclude)}))
+        .orElse((failed) => ok({...plain, obstacle: failed, problem: dumpProblem(failed)})),
     ),
   )
 }

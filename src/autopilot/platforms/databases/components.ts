@@ -41,7 +41,18 @@ export function databaseComponents(
 
   const files = components.filter(({database}) => database?.engine === 'sqlite')
   const dropped = new Set(files.toSorted((a, b) => rank(b) - rank(a)).slice(MAX_SQLITE_COMPONENTS))
-  return components.filter((component) => !dropped.has(component))
+  return [...components.filter((component) => !dropped.has(component)), ...compact(outcomes.map(foreignComponent))]
+}
+
+function foreignComponent({database, foreignFiles = []}: DatabaseCapture): Component | undefined {
+  if (foreignFiles.length === 0) return undefined
+
+  return {
+    name: `other files in ${database.name}`,
+    leftOut: `a dump replaces this data directory, and lacks files such as ${foreignFiles[0]}`,
+    remedy: 'move your own files out of the data directory, to a folder that is backed up',
+    mayBeEmpty: true,
+  }
 }
 
 /**

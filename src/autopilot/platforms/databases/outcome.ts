@@ -32,6 +32,8 @@ export interface DatabaseCapture {
   readonly liveBytes?: number
   /** True if the dump has only the account that made it. */
   readonly lacksAccounts?: boolean
+  /** The files in the data directory that the dump leaves out, and that are not the server's. */
+  readonly foreignFiles?: readonly string[]
   /** Why the rows of an SQLite database could not be counted. */
   readonly uncounted?: string
   /**

@@ -15,7 +15,7 @@ const REASONS: Readonly<Record<string, readonly string[]>> = {
   'docker/application.ts': [COMPOSE],
   'docker/backup/distrust.ts': [COMPOSE_FILES],
   'docker/backup/start.ts': [COMPOSE],
-  'docker/compose/drift.ts': [COMPOSE_FILES],
+  'docker/compose/drift.ts': [COMPOSE_FILES, COMPOSE_FILES],
   'docker/compose/files.ts': ['It only asks whether a volume is mounted. In the view, each one seems to be.'],
   'docker/service.ts': ['Start and stop only run Docker and Compose, and must work while a share hangs.'],
   'docker/updates/compose.ts': [COMPOSE],

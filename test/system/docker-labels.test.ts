@@ -174,6 +174,27 @@ describeAsRoot('Docker applications as they were started', () => {
     })
   }
 
+  for (const [kind, definition] of [
+    ['secrets', {environment: 'VALUE'}],
+    ['configs', {environment: 'VALUE'}],
+    ['configs', {content: 'name=${COMPOSE_PROJECT_NAME} port=${PORT:-80} price=$$FIVE password=${VALUE}'}],
+  ] as const) {
+    const [key] = Object.keys(definition)
+    it(`refuses to recreate a container whose ${kind} get their ${key} from the shell`, async () => {
+      const folder = at(`shell-${kind}-${key}`)
+      write(`${folder}/compose.yaml`, {services: {web: service({[kind]: ['key']})}, [kind]: {key: definition}})
+      const check = async () => checkRecreatable(expectOk(await readProject({path: folder}, programs)), programs)
+
+      compose(folder, 'up --detach', ['VALUE=hunter2'])
+      expect(expectErr(await check()).message)
+        .to.contain('a secret or config depends on VALUE')
+        .and.not.contain('hunter2')
+
+      write(`${folder}/.env`, 'VALUE=hunter2\n')
+      expectOk(await check())
+    })
+  }
+
   it('includes the siblings of a project, even if its files are gone', async () => {
     const folder = at('cloud')
     write(`${folder}/compose.yaml`, {services: {master: service({volumes: ['own:/data']})}, volumes: {own: {}}})

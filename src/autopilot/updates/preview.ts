@@ -1,4 +1,4 @@
-import {ok, okAsync, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {err, ok, okAsync, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import {homelab, prose, sentences} from '../../domain/text/advice.js'
 import {previewBackup} from '../backup/backup-preview.js'
@@ -36,7 +36,7 @@ type PreviewOptions = OfferOptions & {readonly tags?: TagChange | undefined}
 /**
  * Previews an update without changing anything. Fails with the backup preview's failure if the pre-update backup could
  * not be made, and with `refused` if a rollback could not restore its databases, or a known update would lose data,
- * or the only known one is a downgrade.
+ * or the only known one is a downgrade. Fails with `conflict` if its containers need a variable from the user's shell.
  */
 export function previewUpdate(
   autopilot: Autopilot,
@@ -57,6 +57,13 @@ export function previewUpdate(
 
     yield* checkRepositoryIsRead(autopilot, service)
     yield* await checkKeepsData(service.name, updater, due)
+
+    const recreatable = await updater.checkRecreatable?.()
+    if (recreatable?.isErr()) {
+      if (due.length > 0 || options.tags !== undefined) return err(recreatable.error)
+
+      autopilot.installation.onWarning?.(`an update of ${service.name} would fail: ${recreatable.error.message}`)
+    }
 
     // There may be updates that no check has found yet.
     const losses = yield* (await updater.dataLosses?.()) ?? ok([])

@@ -242,7 +242,7 @@ export interface Baseline {
   readonly running: readonly string[]
   /** The Compose services that were finished jobs. */
   readonly jobs?: readonly string[]
-  /** The Compose services that Docker had restarted, perhaps because they end on purpose. */
+  /** The Compose services or units that had been restarting, perhaps because they end on purpose. */
   readonly repeating?: readonly string[]
 }
 
@@ -349,6 +349,8 @@ export interface Updater extends Installer, RollbackProvider {
    * @param updates default: any that may come, as far as that is known without downloading them
    */
   dataLosses?(updates?: readonly AvailableUpdate[]): Promise<Result<readonly DataLoss[], Failure>>
+  /** Fails with the reason why `createRollbackPoint` would refuse to replace the containers. */
+  checkRecreatable?(): Promise<Result<unknown, Failure>>
   /** Saves the files that `apply` would delete. Returns undefined if there are none. */
   saveFiles?(updates: readonly AvailableUpdate[]): Promise<Result<SavedFiles | undefined, Failure>>
   /** Deletes the expired archives of `saveFiles`. */

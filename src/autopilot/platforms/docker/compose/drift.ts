@@ -8,6 +8,7 @@ import type {Programs} from '../../../core/programs/program.js'
 import {runOnHost} from '../../../core/programs/sudo.js'
 import {parseDockerJson} from '../containers.js'
 import {isKeptName} from '../image-names.js'
+import {expandNames} from './command.js'
 import {parseComposeFile, variablesIn} from './config.js'
 import {filesToRead} from './invocations.js'
 import {containersOf, type ComposeProject} from './project.js'
@@ -30,6 +31,7 @@ export function checkRecreatable(
   return safeTry(async function* () {
     const containers = yield* await containersOf(project, programs)
     yield* checkMounts(project, serviceMounts(containers))
+    yield* checkFileVariables(project, containers, programs)
     const [lost] = yield* lostVariables(project, containers, movedImages, programs)
     return lost === undefined ? ok() : err(refusal(project, lost))
   })
@@ -51,6 +53,27 @@ export function checkMounts(project: ComposeProject, mounts: readonly ServiceMou
   }
 
   return ok()
+}
+
+/** Without its variable, a secret or config is blank, or Compose fails after it has replaced the container. */
+function checkFileVariables(project: ComposeProject, containers: readonly Container[], programs: Programs) {
+  const {host, invocation} = project
+  const services = project.services.filter(({name}) => containers.some(({service}) => service === name))
+  return safeTry<void, Failure>(async function* () {
+    const needed = services.flatMap(({fileVariables = []}) => fileVariables)
+    const hasConfigs = services.some(({printed}) => printed?.has('configs'))
+    for (const {text} of hasConfigs ? (yield* readProjectTexts(project, programs)).files : []) {
+      const contents = (await parseComposeFile(text))?.contents.join() ?? ''
+      needed.push(...variablesIn(contents.replaceAll(/\$\{\w+:?[-+][^}]*\}/g, '')))
+    }
+    if (needed.length === 0) return ok()
+
+    const texts = needed.map((variable) => `_$${variable}`)
+    const site = {host, mounts: [], programs: programs.outsideView()}
+    const expanded = yield* expandNames(texts, filesToRead(invocation).envFiles, invocation, site)
+    const lost = needed[texts.findIndex((text) => !expanded.has(text))]
+    return lost ? err(refusal(project, `a secret or config depends on ${lost}, but no env file defines it`)) : ok()
+  })
 }
 
 function refusal({host, invocation, name}: ComposeProject, change: string): Failure {

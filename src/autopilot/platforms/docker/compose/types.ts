@@ -34,6 +34,8 @@ export interface ComposeService {
    * shell.
    */
   readonly environment?: ReadonlyMap<string, string | null>
+  /** The variables from which Compose fills its secrets and configs. */
+  readonly fileVariables?: readonly string[]
   /** All keys of the service, as `docker compose config` prints them. They may contain secrets. */
   readonly printed?: ReadonlyMap<string, unknown>
 }

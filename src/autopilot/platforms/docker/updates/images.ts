@@ -141,6 +141,10 @@ export class ImageUpdates implements Updater {
     return this.#readServices().andThen(({services}) => this.#lossesOf(services, images))
   }
 
+  checkRecreatable(): Promise<Result<unknown, Failure>> {
+    return this.#stack.read('update')
+  }
+
   builtAt(image: string): Promise<number | undefined> {
     return safeTry(
       async function* (this: ImageUpdates) {

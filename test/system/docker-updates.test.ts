@@ -160,6 +160,42 @@ for (const generation of ['current', 'classic'] as const) {
         }
       })
 
+      it("copies of the image's files and installed programs are no data, but a changed file is saved", async () => {
+        site.write('ship/app/Photos/lake.jpg', 'sample')
+        site.write('ship/data/flows.json', '[]')
+        site.write('ship/data/package.json', '{}')
+        const plain = fs.readFileSync(docker.at('root.tar'))
+        docker.run('tar', '-rf', docker.at('root.tar'), '-C', site.at('ship'), 'app', 'data')
+        publish('web', '1')
+        fs.writeFileSync(docker.at('root.tar'), plain)
+        start({web: {}})
+        inside('web', '/busybox cp -r /app /public; /busybox chown 9 /data/package.json; echo mine > /data/flows.json')
+        inside('web', '/busybox mkdir -p /opt/a; /busybox cp /busybox /opt/a/b; /busybox truncate -s 257M /opt/a/b')
+        inside('web', `/busybox printf 'SQLite format 3\\0' > /opt/a/template.db`)
+        inside('web', '/busybox mkdir -p /var/lib/dpkg/info; echo /opt/a/template.db > /var/lib/dpkg/info/a.list')
+        publish('web', '2')
+        const {stdout} = await site.homelab('autopilot', 'update', '--json')
+        const {savedFiles} = JSON.parse(stdout).results[0]
+        expect(savedFiles?.examples, stdout).to.deep.equal(['web:/data/flows.json'])
+        expect(docker.run('tar', '-xOf', savedFiles.path)).to.equal('mine\n')
+        expect(docker.run('docker', 'ps', '--all', '--format={{.Names}}')).to.equal('web\n')
+      })
+
+      if (generation === 'current') {
+        it('a secret from the shell refuses the dry run and the update, and the container keeps running', async () => {
+          publish('web', '1')
+          const web = {image: docker.image('web'), container_name: 'web', network_mode: 'none', secrets: ['key']}
+          site.write('app/compose.yaml', JSON.stringify({services: {web}, secrets: {key: {environment: 'KEY'}}}))
+          docker.run('env', 'KEY=a', 'docker', 'compose', '--project-directory', site.at('app'), 'up', '--detach')
+          publish('web', '2')
+          expect(await run('update --dry-run')).to.contain('depends on KEY')
+          await run('update --check')
+          for (const line of ['update --dry-run', 'update']) expect(await run(line, 6)).to.contain('depends on KEY')
+
+          expect([versionOf('web'), field('web', '.State.Status')]).to.deep.equal(['1', 'running'])
+        })
+      }
+
       it('an update whose files cannot be saved replaces nothing', async () => {
         publish('web', '1')
         start({web: {}})

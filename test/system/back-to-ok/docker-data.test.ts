@@ -194,6 +194,29 @@ describeAsRoot('the way back to ok: Docker volumes and databases', () => {
     allClears: 0,
   })
 
+  it('later backups read only new paths and databases in a layer, and its image only once', async () => {
+    up({web: {...app('cache:/cache'), container_name: 'web'}})
+    const path = site.env['PATH']!
+    site.write('bin/docker', `#!/bin/sh\necho "$1 \${2#*:}" >>'${site.at('calls')}'\nPATH='${path}' exec docker "$@"\n`)
+    fs.chmodSync(site.at('bin/docker'), 0o700)
+    site.env['PATH'] = `${site.at('bin')}:${path}`
+    const night = async () => {
+      site.write('calls', '')
+      const state = await stateAfterBackup()
+      const calls = fs.readFileSync(site.at('calls'), 'utf8').match(/^cp .*|^export/gm)
+      return [state, ...new Set(calls?.sort())]
+    }
+
+    writeInLayer('/cache/a', '/etc/app.conf')
+    expect(await night()).to.deep.equal(['ok', 'cp /cache', 'cp /etc/app.conf'])
+    expect(await night()).to.deep.equal(['ok'])
+
+    writeInLayer(...Array.from({length: 30}, (_, index) => `/space/${index}.md`))
+    docker('exec', 'web', '/busybox', 'sh', '-c', '/busybox touch -d @$(($(/busybox date +%s) + 3600)) /space/*')
+    expect(await night()).to.deep.equal(['problem', 'cp /cache', 'cp /etc', 'cp /space', 'export'])
+    expect(await night()).to.deep.equal(['problem'])
+  })
+
   it('a container whose own layer cannot be read is not ok, until a backup has read it', async () => {
     up({web: {...app('cache:/cache'), container_name: 'web'}})
     const path = site.env['PATH']!

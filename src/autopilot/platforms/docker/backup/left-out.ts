@@ -9,9 +9,9 @@ import {IMAGE_PREFIX} from '../../../core/settings/stored-messages.js'
 import {readApplication, type Application} from '../application.js'
 import type {Container} from '../compose/types.js'
 import type {ImageSource} from '../image-identity.js'
-import {findLayerData} from '../layer/data.js'
-import type {LayerData} from '../layer/files.js'
+import {readLayer} from '../layer/data.js'
 import {mountingSteps} from '../layer/mounting-steps.js'
+import type {LayerData} from '../layer/places.js'
 import type {Docker} from './definitions.js'
 
 /**
@@ -30,9 +30,9 @@ export async function leftOutParts(
   const {containers, host} = application.value
   const components = await unavailableImages(application.value, isBackedUp, programs)
   for (const container of containers) {
-    const found = await findLayerData(container, service.notBackedUp ?? [], {host, programs})
+    const found = await readLayer(container, service.notBackedUp ?? [], {host, programs}, 'backup')
     components.push(
-      ...(found.isOk() ? layerComponents(container, found.value, host) : [unreadLayer(container, found.error)]),
+      ...(found.isOk() ? layerComponents(container, found.value.data, host) : [unreadLayer(container, found.error)]),
     )
   }
 
@@ -44,7 +44,7 @@ function unreadLayer({name, service}: Container, {message}: Failure): Component 
   return {
     name: `${service ?? name}:layer`,
     leftOut: `it is unknown whether the container keeps data outside its mounts: ${message}`,
-    remedy: 'let the login run docker diff and docker cp for the container, and back up again',
+    remedy: 'let the login run docker diff, cp, create and export, and back up again',
     mayBeEmpty: true,
   }
 }

@@ -66,6 +66,7 @@ function checkFileVariables(project: ComposeProject, containers: readonly Contai
       const contents = (await parseComposeFile(text))?.contents.join() ?? ''
       needed.push(...variablesIn(contents.replaceAll(/\$\{\w+:?[-+][^}]*\}/g, '')))
     }
+
     if (needed.length === 0) return ok()
 
     const texts = needed.map((variable) => `_$${variable}`)

@@ -1,12 +1,10 @@
-import {createHash, randomUUID} from 'node:crypto'
-import fs from 'node:fs'
-import path from 'node:path'
 import * as z from 'zod/mini'
-import {replaceFile} from '../../../../config/replace-file.js'
 import type {Programs} from '../../../core/programs/program.js'
 import {addressOf, type RemoteHost} from '../../../core/programs/remote-host.js'
-import {parseDockerJson} from '../containers.js'
+import {Records} from '../records.js'
 import type {ComposeInvocation, ComposeLocation} from './types.js'
+
+const RECORDS = new Records<unknown>('compose')
 
 const strings = z.array(z.string())
 const memorySchema = z.object({
@@ -54,12 +52,7 @@ export function hostLocation(host: RemoteHost | undefined): ComposeLocation {
 
 /** Returns the saved state of a Compose project, or an empty object if the record is missing or damaged. */
 export function loadProjectMemory(location: ComposeLocation, programs: Programs): ProjectMemory {
-  const file = fileOf(location, programs)
-  try {
-    return file === undefined ? {} : parseDockerJson(fs.readFileSync(file, 'utf8'), memorySchema).unwrapOr({})
-  } catch {
-    return {}
-  }
+  return memorySchema.safeParse(RECORDS.load(keyOf(location), programs)).data ?? {}
 }
 
 /**
@@ -67,20 +60,11 @@ export function loadProjectMemory(location: ComposeLocation, programs: Programs)
  * backup.
  */
 export function saveProjectMemory(location: ComposeLocation, seen: ProjectMemory, programs: Programs): void {
-  const file = fileOf(location, programs)
   const before = loadProjectMemory(location, programs)
-  const text = JSON.stringify({...before, ...seen})
-  if (file === undefined || text === JSON.stringify(before)) return
-
-  try {
-    fs.mkdirSync(path.dirname(file), {recursive: true, mode: 0o700})
-    replaceFile(file, text, randomUUID())
-  } catch {
-    // Ignore write errors, because the next health check saves the project's state again.
-  }
+  const after = {...before, ...seen}
+  if (JSON.stringify(after) !== JSON.stringify(before)) RECORDS.save(keyOf(location), after, programs)
 }
 
-function fileOf({host, path: composePath, project}: ComposeLocation, {memory}: Programs): string | undefined {
-  const key = createHash('sha256').update(JSON.stringify([addressOf(host), composePath, project]))
-  return memory && path.join(memory.folder, 'compose', `${key.digest('hex').slice(0, 32)}.json`)
+function keyOf({host, path, project}: ComposeLocation): unknown {
+  return [addressOf(host), path, project]
 }

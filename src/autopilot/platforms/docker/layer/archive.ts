@@ -18,18 +18,17 @@ import {SAVED_FILES_DAYS, type SavedFiles} from '../../../core/settings/update.j
 import type {Docker} from '../backup/definitions.js'
 import type {Container} from '../compose/types.js'
 import archiveFolder from './archive-folder.sh'
-import {pathsToRead} from './changes.js'
-import {mountPointsOf} from './data.js'
-import {pathInContainer, readArchive, type ContainerFile} from './files.js'
+import {mountPointsOf, pathsToRead} from './changes.js'
+import {copyOf, pathInContainer, readArchive, type ContainerFile} from './files.js'
 import writeArchive from './write-archive.sh'
 
 const FOLDER = shellScript([archiveFolder], {REPLACED_FILES})
 const WRITE = shellScript([writeArchive])
 const MAX_EXAMPLES = 3
 
-export interface AddedFiles {
+export interface OwnFiles {
   readonly container: Container
-  readonly added: readonly ContainerFile[]
+  readonly files: readonly ContainerFile[]
 }
 
 /** Deletes the expired archives of all services on a host, and returns their folder. Fails like `Programs.run`. */
@@ -46,7 +45,7 @@ export function pruneArchives(now: number, {host, programs}: Docker): ResultAsyn
  */
 export function saveFiles(
   service: string,
-  all: readonly AddedFiles[],
+  all: readonly OwnFiles[],
   now: number,
   daemon: Docker,
 ): ResultAsync<SavedFiles, Failure> {
@@ -74,13 +73,13 @@ export function saveFiles(
   })
 }
 
-function examplesOf(all: readonly AddedFiles[]): string[] {
-  const names = all.flatMap(({added, container}) => added.map(({path}) => `${container.name}:${path}`))
+function examplesOf(all: readonly OwnFiles[]): string[] {
+  const names = all.flatMap(({container, files}) => files.map(({path}) => `${container.name}:${path}`))
   return names.sort().slice(0, MAX_EXAMPLES)
 }
 
 /** A container that mounts `/` or Docker's own folder, as monitoring does, can read all layers anyway. */
-function checkOutsideMounts(folder: string, all: readonly AddedFiles[]): Result<void, Failure> {
+function checkOutsideMounts(folder: string, all: readonly OwnFiles[]): Result<void, Failure> {
   const mounts = folder.endsWith(`/.local/share/${REPLACED_FILES}`)
     ? all.flatMap(({container}) => container.mounts)
     : []
@@ -92,13 +91,13 @@ function checkOutsideMounts(folder: string, all: readonly AddedFiles[]): Result<
 }
 
 /** Returns the number of copied files. */
-function copyFiles(all: readonly AddedFiles[], archive: Writable, daemon: Docker): ResultAsync<number, Failure> {
+function copyFiles(all: readonly OwnFiles[], archive: Writable, daemon: Docker): ResultAsync<number, Failure> {
   const write = (bytes: Buffer) =>
     new Promise<boolean>((resolve) => void archive.write(bytes, (error) => resolve(!error)))
   return safeTry(async function* () {
     let count = 0
-    for (const {added, container} of all) {
-      const wanted = new Set(added.map(({path}) => path))
+    for (const {container, files} of all) {
+      const wanted = new Set(files.map(({path}) => path))
       const before = wanted.size
       for (const root of pathsToRead([...wanted], mountPointsOf(container))) {
         let isWritten = true
@@ -111,7 +110,7 @@ function copyFiles(all: readonly AddedFiles[], archive: Writable, daemon: Docker
           return 'continue'
         }
 
-        yield* await readArchive(container.id, root, copy, daemon)
+        yield* await readArchive(copyOf(container.id, root), copy, daemon)
         if (!isWritten) return fail('task-failed', 'the archive was cut short')
       }
 

@@ -4,6 +4,7 @@ import {posix} from 'node:path'
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
 import {isWithin} from '../../../core/programs/paths.js'
+import type {Container} from '../compose/types.js'
 
 const SYSTEM_FOLDERS = ['/dev', '/proc', '/run', '/sys', '/var/run']
 const PACKAGE_MANAGERS = ['apk', 'apt', 'dnf', 'dpkg', 'pacman', 'PackageKit', 'rpm', 'yum', 'zypp']
@@ -21,9 +22,10 @@ const DISPOSABLE_PATHS = [...SYSTEM_FOLDERS, ...PACKAGE_DATABASES]
 const DISPOSABLE_FOLDER = /^(?:\.npm|\.pnpm-store|[._]?te?mp|(?:.*[._ -])?(?:ca|py)?caches?_*)$/i
 /** Images clone their plugins, and browsers keep an SQLite file of certificates. */
 const TOOL_FOLDER = /^\.(?:git|pki)$/i
-const LOG_OR_PACKAGE_FOLDER =
-  /\/(?:logs?|node_modules|(?:dist|site)-packages)\/|^\/usr\/share\/(?:doc|locale|man)\/|^(?:\/usr)?\/lib\/\w+-linux-\w+\//i
+const LOG_OR_PACKAGE_FOLDER = /\/(?:logs?|node_modules|(?:dist|site)-packages)\//i
 
+/** Packages install into these. Some systems have the last three outside /usr. */
+export const SOFTWARE = /^\/(?:usr|opt|s?bin|lib|lib64)\//
 /** Each `docker cp` is a process. With more files than this, their folders are read instead. */
 const MAX_READS = 24
 
@@ -56,7 +58,8 @@ export function isWorthSaving(path: string): boolean {
   return !isTemporary(path) && !LOG_OR_PACKAGE_FOLDER.test(path)
 }
 
-function isTemporary(path: string): boolean {
+/** True for the files in temporary and cache folders, and for the databases of package managers. */
+export function isTemporary(path: string): boolean {
   return (
     DISPOSABLE_PATHS.some((folder) => isWithin(path, folder)) ||
     foldersOf(path).some((name) => DISPOSABLE_FOLDER.test(name))
@@ -68,13 +71,28 @@ export function foldersOf(path: string): string[] {
   return path.split('/').slice(1, -1)
 }
 
+/** Returns the folders that contain a path, outermost first, and without the root. */
+export function ancestorsOf(path: string): string[] {
+  return foldersOf(path).map((_, index, names) => `/${names.slice(0, index + 1).join('/')}`)
+}
+
+export function mountPointsOf({mounts}: Pick<Container, 'mounts'>): string[] {
+  return mounts.map(({destination}) => posix.resolve('/', destination))
+}
+
 /**
  * Chooses few paths that together contain the given ones.
  * @param mounts no chosen folder contains one of them, because a mount may hold terabytes
+ * @param avoided folders that are not chosen in place of their contents
  */
-export function pathsToRead(paths: readonly string[], mounts: readonly string[]): string[] {
+export function pathsToRead(
+  paths: readonly string[],
+  mounts: readonly string[],
+  avoided?: ReadonlySet<string>,
+): string[] {
   const depthOf = (path: string): number => path.split('/').length - 1
-  const isTooWide = (folder: string): boolean => mounts.some((mount) => isWithin(mount, folder))
+  const isTooWide = (folder: string): boolean =>
+    avoided?.has(folder) === true || mounts.some((mount) => isWithin(mount, folder))
 
   // Docker garbles a name that is not UTF-8, so such a file is found only through its folder.
   const readable = (path: string): string => {

@@ -1,135 +1,132 @@
-/** Finds the data in a container's own layer. No backup holds it, and it is deleted when the container is replaced. */
+/**
+ * Collects the facts about a container's own layer for `judgeLayer`. No backup holds that layer, and it is deleted when
+ * the container is replaced.
+ */
 
 import {posix} from 'node:path'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
 import type {Failure} from '../../../../domain/failure.js'
-import {isWithin, outermost} from '../../../core/programs/paths.js'
-import {findStores} from '../../../core/stores.js'
-import {titleOf} from '../../databases/list.js'
-import {databasesAmong} from '../../databases/listed.js'
+import {DAY_MS} from '../../../../domain/time/duration.js'
+import {isWithin} from '../../../core/programs/paths.js'
+import {addressOf} from '../../../core/programs/remote-host.js'
 import {inspect, type Docker} from '../backup/definitions.js'
-import type {Container} from '../compose/types.js'
-import {oversizedData, personalData} from './added-files.js'
-import {isDisposable, isWorthSaving, parseChanges, pathsToRead, type LayerChanges} from './changes.js'
-import {visitFiles, type ContainerFile, type LayerData} from './files.js'
+import {isSystemPath, type Container} from '../compose/types.js'
+import {Records} from '../records.js'
+import {ancestorsOf, isTemporary, mountPointsOf, parseChanges, SOFTWARE} from './changes.js'
+import {isBinary, signatureOf} from './contents.js'
+import {hasContents, readFiles, type ContainerFile} from './files.js'
+import {readImageFiles, readPackages, type ImageFiles} from './origins.js'
+import {databasesIn, isUndecided, judgeLayer, SETUP_MS, type LayerFacts, type LayerVerdict} from './rule.js'
 
-const createdSchema = z.object({Created: z.string()})
-const SAVED_TYPES = ['file', 'link', 'symlink']
+type LayerRecord = Pick<LayerFacts, 'files' | 'hasOnlyEmptyMounts' | 'setups'> & {readonly isCompared: boolean}
 
-/** What a container has written outside its mounts. */
-export interface Layer {
-  /** What needs a mount: databases, stores, a person's files, and files that are too large to save. */
-  readonly data: readonly LayerData[]
-  /** The added files and links that are worth saving. */
-  readonly added: readonly ContainerFile[]
-}
-
-type Scanned = Pick<Container, 'id' | 'mounts'>
+const LAYERS = new Records<LayerRecord>('layers', 45 * DAY_MS)
+const IMAGES = new Records<ImageFiles>('images', 60 * DAY_MS)
+const MAX_SETUPS = 1000
+/** SQLite's log, and the names of databases that may still be empty. */
+const DATABASE_NAME = /(?:\.(?:db|sqlite)3?|-wal)$/
+const timesSchema = z.object({Created: z.string(), State: z.object({StartedAt: z.string()})})
 
 /**
- * Returns the databases, stores and personal files that a container has written outside its mounts. Fails like
- * `Programs.run`.
+ * Judges what a container has written outside its mounts. Fails like `Programs.run`.
  * @param waived the service's `not_backed_up`. Each entry waives a path in the container, and everything below it.
+ * @param purpose `docker cp` holds the container's lock, so a backup reads only databases, changed files of the image,
+ * and new paths. An update reads everything, and also takes files that are too large to save for data.
  */
-export function findLayerData(
-  container: Scanned,
+export function readLayer(
+  container: Container,
   waived: readonly string[],
   daemon: Docker,
-): ResultAsync<LayerData[], Failure> {
-  // The search for databases reads these files anyway.
-  const isWanted = (path: string): boolean => isWorthSaving(path) && !isDisposable(path)
-  return scan(container, waived, daemon, isWanted).map(({added, databases}) => [
-    ...databases,
-    ...personalFolders(added, container),
-  ])
-}
+  purpose: 'backup' | 'update' = 'update',
+): ResultAsync<LayerVerdict, Failure> {
+  const {host, programs} = daemon
+  const keyOf = (id: string) => [addressOf(host), id]
+  return safeTry(async function* () {
+    const known = LAYERS.load(keyOf(container.id), programs)
+    const image = IMAGES.load(keyOf(container.image), programs)
+    const isReusable = purpose === 'backup' && known?.isCompared === (image !== undefined)
+    const reusable = isReusable ? known : {setups: known?.setups ?? []}
+    let facts: LayerFacts = {...(yield* readFacts(container, waived, reusable, daemon)), image}
+    let verdict = judgeLayer(facts)
 
-/** Like `findLayerData`, for a container that is about to be replaced. */
-export function readLayer(container: Scanned, waived: readonly string[], daemon: Docker): ResultAsync<Layer, Failure> {
-  return scan(container, waived, daemon, isWorthSaving).map(({added, databases}) => {
-    const data = [...databases, ...personalFolders(added, container)]
-    return {added, data: data.length > 0 ? data : oversizedData(added)}
+    // A container can outlive its image.
+    if (
+      image === undefined &&
+      container.imageSource !== undefined &&
+      isUndecided(verdict, facts, purpose === 'update')
+    ) {
+      const read = yield* await readImageFiles(container, daemon)
+      IMAGES.save(keyOf(container.image), read, programs)
+      // The remembered files have no digests.
+      if (isReusable) facts = yield* readFacts(container, waived, {setups: facts.setups}, daemon)
+
+      facts = {...facts, image: read}
+      verdict = judgeLayer(facts)
+    }
+
+    LAYERS.save(keyOf(container.id), recordOf(facts, verdict), programs)
+    return ok(purpose === 'update' && verdict.data.length === 0 ? {...verdict, data: verdict.oversized} : verdict)
   })
 }
 
-export function mountPointsOf({mounts}: Pick<Container, 'mounts'>): string[] {
-  return mounts.map(({destination}) => posix.resolve('/', destination))
-}
-
-/** An application may have a folder for each upload. Many such folders share one mount, and so one finding and waiver. */
-function personalFolders(added: readonly ContainerFile[], container: Scanned): LayerData[] {
-  const found = personalData(added)
-  const needed = found.map(({mountPoint}) => mountPoint)
-  const shared = outermost(pathsToRead(needed, mountPointsOf(container)))
-  return found.map((data) => ({
-    ...data,
-    mountPoint: shared.find((folder) => isWithin(data.mountPoint, folder)) ?? data.mountPoint,
-  }))
-}
-
-/** @param isWanted selects the added files to return */
-function scan(
-  container: Scanned,
+function readFacts(
+  container: Container,
   waived: readonly string[],
+  {files: known = [], hasOnlyEmptyMounts = true, setups = []}: Partial<LayerRecord>,
   daemon: Docker,
-  isWanted: (path: string) => boolean,
-): ResultAsync<{added: ContainerFile[]; databases: LayerData[]}, Failure> {
+): ResultAsync<LayerFacts, Failure> {
   const {host, programs} = daemon
   const {id} = container
   const mountPoints = mountPointsOf(container)
   const skipped = [...mountPoints, ...waived.filter((entry) => entry.startsWith('/'))]
+  const needsDigest = (file: ContainerFile) =>
+    !(SOFTWARE.test(file.path) && isBinary(file)) && !/\/logs?\//.test(file.path)
   return safeTry(async function* () {
     const changes = yield* parseChanges(yield* await programs.run({command: 'docker', args: ['diff', id], host}))
-    const isAdded = (path: string): boolean => changes.get(path) === true && isWanted(path)
-    const paths = [...changes.keys()].filter(
-      (path) => (!isDisposable(path) || isAdded(path)) && !skipped.some((folder) => isWithin(path, folder)),
-    )
     const folders = new Set([...changes.keys()].map((path) => posix.dirname(path)))
-    const leaves = new Set(paths.filter((path) => !folders.has(path)))
+    const isWanted = (path: string) => !isTemporary(path) && !skipped.some((folder) => isWithin(path, folder))
+    const unread = new Set([...changes.keys()].filter((path) => !folders.has(path) && isWanted(path)))
+    if (unread.size === 0) return ok({changes, files: [], createdAt: 0, setups, mountPoints, hasOnlyEmptyMounts})
 
-    const files = new Map<string, ContainerFile>()
-    for (const root of pathsToRead([...leaves], mountPoints)) {
-      const visit = (file: ContainerFile) => {
-        if (leaves.has(file.path)) files.set(file.path, file)
-        return leaves.has(root) ? 'stop' : 'continue'
-      }
+    const reused = known.filter(({path}) => unread.delete(path))
+    const read = yield* readFiles(container, [...unread], daemon, {needsDigest})
+    const mayBePackaged = read.some(({path}) => changes.get(path) === true || SOFTWARE.test(path))
+    const packaged = mayBePackaged ? yield* readPackages(container, changes, daemon) : new Map<string, number>()
+    const fresh = read.map((file) => ({...file, head: signatureOf(file.head), installedAt: packaged.get(file.path)}))
 
-      yield* await visitFiles(id, root, visit, daemon)
-    }
-
-    const added = [...files.values()].filter(({path, type}) => isAdded(path) && SAVED_TYPES.includes(type))
-    const all = [...files.values(), ...paths.filter((path) => folders.has(path)).map(folderAt)]
-    const found = dataAmong(all.filter(({path}) => !isDisposable(path)))
-    if (found.length === 0) return ok({added, databases: []})
-
-    const [inspected] = yield* inspect('container', [id], createdSchema, daemon)
-    const written = writtenPaths([...files.values()], changes, Date.parse(inspected?.Created ?? ''))
-    const databases = found.filter(({path}) => written.some((file) => isWithin(file, path) || file === `${path}-wal`))
-    return ok({added, databases})
+    const [times] = yield* inspect('container', [id], timesSchema, daemon)
+    // A package manager writes its list in the middle of an installation.
+    const installations = [...new Set(packaged.values())].flatMap((time) => [time - SETUP_MS, time])
+    return ok({
+      changes,
+      files: [...reused, ...fresh],
+      createdAt: Date.parse(times!.Created),
+      setups: [...new Set([...setups, ...installations, Date.parse(times!.State.StartedAt)])].slice(-MAX_SETUPS),
+      mountPoints,
+      hasOnlyEmptyMounts: hasOnlyEmptyMounts && (yield* areMountsEmpty(container, daemon)),
+    })
   })
 }
 
-/** Finds the databases and stores among some files. Git does not count, because images clone their plugins. */
-export function dataAmong(files: readonly Pick<ContainerFile, 'head' | 'path' | 'type'>[]): LayerData[] {
-  const stores = [...findStores(files)]
-    .filter(([, {standsAlone}]) => standsAlone !== true)
-    .map(([path, {title}]) => ({path, title: `the ${title} in ${path}`, mountPoint: path}))
-  const databases = databasesAmong(files).map(({engine, path}) => {
-    const folder = posix.dirname(path)
-    const mountPoint = engine === 'sqlite' && folder !== '/' ? folder : path
-    return {path, title: titleOf({engine, name: path, path}), mountPoint}
+function areMountsEmpty({id, mounts}: Container, daemon: Docker): ResultAsync<boolean, Failure> {
+  const forData = mounts.filter(({source, type}) => ['bind', 'volume'].includes(type) && !isSystemPath(source))
+  const paths = mountPointsOf({mounts: forData})
+  return safeTry(async function* () {
+    for (const path of paths) if (yield* await hasContents(id, path, daemon)) return ok(false)
+
+    return ok(forData.length > 0)
   })
-  return [...databases, ...stores].sort((a, b) => (a.path < b.path ? -1 : 1))
 }
 
-/** Leaves out the files of the image that only got another owner, as many images arrange at each start. */
-function writtenPaths(files: readonly ContainerFile[], changes: LayerChanges, createdAt: number): string[] {
-  // The times in the archive have whole seconds.
-  const isOld = ({modifiedAt}: ContainerFile): boolean => modifiedAt + 1000 < createdAt
-  return files.filter((file) => changes.get(file.path) === true || !isOld(file)).map(({path}) => path)
-}
-
-function folderAt(path: string): Pick<ContainerFile, 'head' | 'path' | 'type'> {
-  return {path, type: 'directory', head: ''}
+/** Leaves out the files that the next backup must read again. Only copies keep their digest, which may reveal a password. */
+function recordOf({changes, files, hasOnlyEmptyMounts, image, setups}: LayerFacts, {own}: LayerVerdict): LayerRecord {
+  // Beside empty mounts, one file that a start has created may come to hold all data.
+  const watched = new Set([...databasesIn(files, changes), ...(hasOnlyEmptyMounts ? own : [])].map(({path}) => path))
+  const digests = new Set<string | undefined>(image?.digests)
+  const settled = files
+    .filter(({path}) => changes.get(path) === true && !DATABASE_NAME.test(path))
+    .filter(({path}) => ![...ancestorsOf(path), path].some((part) => watched.has(part)))
+    .map((file) => (digests.has(file.digest) ? file : {...file, digest: undefined}))
+  return {files: settled, hasOnlyEmptyMounts, setups, isCompared: image !== undefined}
 }

@@ -1,26 +1,24 @@
 import {posix} from 'node:path'
 import {inSequence, prose, sentences, type Prose} from '../../../../domain/text/advice.js'
-import {outermost} from '../../../core/programs/paths.js'
 import type {RemoteHost} from '../../../core/programs/remote-host.js'
 import {runOnHost} from '../../../core/programs/sudo.js'
 import type {Container} from '../compose/types.js'
-import {pathsToRead} from './changes.js'
-import {mountPointsOf} from './data.js'
-import type {LayerData} from './files.js'
+import type {LayerData} from './places.js'
 
 /**
  * Says how to move all data of a container into mounts. Recreating the container deletes its other files too, so the
  * steps begin with an archive of everything.
  */
 export function mountingSteps(
-  container: Pick<Container, 'id' | 'mounts' | 'name'>,
+  container: Pick<Container, 'id' | 'name'>,
   found: readonly LayerData[],
   host: RemoteHost | undefined,
 ): Prose {
   const {id, name} = container
   const run = runOnHost(host)
-  const needed = found.map(({mountPoint}) => mountPoint)
-  const paths = outermost(pathsToRead(needed, mountPointsOf(container)))
+  const pathsOf = (all: readonly LayerData[]): string[] => [...new Set(all.map(({mountPoint}) => mountPoint))]
+  const paths = pathsOf(found.filter(({isAmongPrograms}) => !isAmongPrograms))
+  const misplaced = pathsOf(found.filter(({isAmongPrograms}) => isAmongPrograms))
 
   // The copies keep their whole paths, because /app/uploads and /srv/uploads have the same name.
   const folder = `${name}-data`
@@ -35,7 +33,10 @@ export function mountingSteps(
   const mounts = paths.map((path) => `./${folder}${path}:${path}`)
   return sentences(
     prose`Stop the container ${name}. A new container lacks every file outside the mounts, so keep an archive of them in a private folder: ${run`docker export --output ${name}-${id.slice(0, 12)}.tar ${name}`}`,
-    prose`In the folder of the application, copy the data as root: ${copy}`,
-    `Then add the ${mounts.length === 1 ? 'mount' : 'mounts'} ${mounts.join(' and ')}, and recreate the container`,
+    misplaced.length > 0 &&
+      `A mount cannot keep ${misplaced.join(' and ')} without hiding the program of the next image. Set the application to store that data in a mounted folder, and move it there from the archive`,
+    paths.length > 0 && prose`In the folder of the application, copy the data as root: ${copy}`,
+    paths.length > 0 &&
+      `Then add the ${mounts.length === 1 ? 'mount' : 'mounts'} ${mounts.join(' and ')}, and recreate the container`,
   )
 }

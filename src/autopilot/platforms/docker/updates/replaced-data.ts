@@ -7,11 +7,10 @@ import {isWithin} from '../../../core/programs/paths.js'
 import type {DataLoss, SavedFiles} from '../../../core/settings/update.js'
 import type {Docker} from '../backup/definitions.js'
 import type {ComposeService, Container} from '../compose/types.js'
-import {isOversized} from '../layer/added-files.js'
-import {saveFiles, type AddedFiles} from '../layer/archive.js'
+import {saveFiles, type OwnFiles} from '../layer/archive.js'
 import {readLayer} from '../layer/data.js'
-import type {LayerData} from '../layer/files.js'
 import {mountingSteps} from '../layer/mounting-steps.js'
+import type {LayerData} from '../layer/places.js'
 import {withUsers} from '../power/providers.js'
 import {hostContainers} from '../power/stop-start.js'
 import {findStrandedVolumes, type StrandedVolume} from './volumes.js'
@@ -64,7 +63,7 @@ interface Replacement {
 }
 
 /**
- * Saves the added files of the containers that may be replaced. Returns undefined if there are none. Fails like
+ * Saves the own files of the containers that may be replaced. Returns undefined if there are none. Fails like
  * `saveFiles`, and with `refused` if a container has got data since `lossesOfUpdate`, as during a long backup.
  */
 export function saveReplacedFiles(
@@ -74,19 +73,19 @@ export function saveReplacedFiles(
   return safeTry(async function* () {
     const replaced = withUsers(outdated, yield* hostContainers(context))
     const others = members.filter(({id}) => !replaced.some((container) => container.id === id))
-    const all: AddedFiles[] = []
+    const all: OwnFiles[] = []
     for (const container of [...replaced, ...others]) {
       const read = await readLayer(container, context.waived, context)
       // `switchImages` leaves such a container alone.
       if (others.includes(container) && (read.isErr() || read.value.data.length > 0)) continue
 
-      const {added, data} = yield* read
+      const {data, oversized, own} = yield* read
       if (data.length > 0 && !isRollback) {
         const {hint, problem} = layerLoss(container, data, context)
         return fail('refused', problem, {hint, details: {reason: 'would-lose-data'}})
       }
 
-      if (added.length > 0 && !isOversized(added)) all.push({container, added})
+      if (own.length > 0 && oversized.length === 0) all.push({container, files: own})
     }
 
     return all.length === 0 ? ok(undefined) : saveFiles(service, all, now, context)
@@ -128,8 +127,10 @@ function layerText(name: string, found: readonly LayerData[]): string {
 
 function layerLoss(container: Container, found: readonly LayerData[], {host}: Docker): Omit<DataLoss, 'name'> {
   const mountPoints = found.map(({mountPoint}) => mountPoint)
+  const mountable = found.filter(({isAmongPrograms}) => !isAmongPrograms).map(({mountPoint}) => mountPoint)
+  const need = mountable.length === 0 ? '' : `, and needs a mount at ${listed(mountable)}`
   return {
-    problem: `${layerText(container.name, found)}, and needs a mount at ${listed(mountPoints)}`,
+    problem: layerText(container.name, found) + need,
     hint: prose`${mountingSteps(container, found, host)}. If the data may be lost, add ${listed(mountPoints)} to not_backed_up of the service`,
   }
 }

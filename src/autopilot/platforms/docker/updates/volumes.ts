@@ -8,7 +8,7 @@ import type {Docker} from '../backup/definitions.js'
 import type {Container} from '../compose/types.js'
 import {inspectImages} from '../containers.js'
 import {isDisposable} from '../layer/changes.js'
-import {visitFiles} from '../layer/files.js'
+import {hasContents} from '../layer/files.js'
 
 export interface StrandedVolume {
   /** Where the data is, in the container. */
@@ -64,14 +64,7 @@ export function findStrandedVolumes(
 
     const stranded: StrandedVolume[] = []
     for (const candidate of candidates) {
-      const visit = ({bytes}: {readonly bytes: number}) => {
-        if (bytes === 0) return 'continue'
-
-        stranded.push(candidate)
-        return 'stop'
-      }
-
-      yield* await visitFiles(container.id, candidate.path, visit, daemon)
+      if (yield* await hasContents(container.id, candidate.path, daemon)) stranded.push(candidate)
     }
 
     return ok(stranded)

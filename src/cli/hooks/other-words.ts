@@ -28,6 +28,8 @@ const GROW = ['resize', 'disk resize']
 const SUSPEND = ['suspend']
 const SHELL = ['ssh', 'console']
 const CONSOLE = ['console']
+const FIREWALL_ON = ['options set --guest NAME --enabled', 'options set --enabled']
+const FIREWALL_OFF = ['options set --guest NAME --no-enabled', 'options set --no-enabled']
 const RETURN = ['rollback', 'snapshot rollback', 'backup restore']
 const UPGRADE = ['node updates', 'autopilot upgrade-nodes']
 const RESTORE_TEST = ['autopilot backup test']
@@ -205,10 +207,10 @@ export const COMMAND_WORDS: ReadonlyMap<string, readonly string[]> = new Map([
   ['ha enable', ['add']],
   ['ha disable', ['remove']],
   ['firewall add', ['allow']],
-  ['firewall disable', ['options set --no-enabled']],
-  ['firewall enable', ['options set --enabled']],
-  ['firewall off', ['options set --no-enabled']],
-  ['firewall on', ['options set --enabled']],
+  ['firewall disable', FIREWALL_OFF],
+  ['firewall enable', FIREWALL_ON],
+  ['firewall off', FIREWALL_OFF],
+  ['firewall on', FIREWALL_ON],
   ['firewall status', ['options show']],
   ['job start', ['run']],
   ['lxc log', ['lxc start NAME --trial', 'task list --guest NAME']],

@@ -44,7 +44,8 @@ export function planText(reports: readonly ResourceReport[], restarts = false, i
     return reportLines(isBrief && report.action === 'create' ? withSettingsInTitle(own) : own, restarts)
   })
   lines.push(...sharedLines('warning', warnings), ...sharedLines('note', notes))
-  const hints = reports.some(({action, outdated}) => outdated && action !== 'replace') ? [REPLACE_HINT] : []
+  const isReplacing = reports.some(({action}) => action === 'replace')
+  const hints = !isReplacing && reports.some(({outdated}) => outdated) ? [REPLACE_HINT] : []
   return joinProse([...lines, ...(lines.length > 0 ? [''] : []), summaryOf(reports), ...hints], '\n')
 }
 

@@ -39,7 +39,7 @@ export interface ImageReadOptions {
 }
 
 /** A value is undefined if the server names none. */
-export interface UrlHead {
+interface UrlHead {
   readonly sizeBytes: number | undefined
   /** Changes with the contents: the ETag, the date and the size, as one text. */
   readonly validator: string | undefined

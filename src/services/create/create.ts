@@ -318,6 +318,7 @@ export function migrateAndConfigure(
     sharesName: allowDuplicate,
     // After a handover, the caller removes the marker.
     isMarked: needsMarker(guest) && handover === undefined,
+    isHandedOver: handover !== undefined,
   }
   return pve.service(GuestFinishService).configure(fresh, finish, options)
 }

@@ -381,6 +381,7 @@ function planFinish(guest: Guest, setup: SetupSteps, expected: Expected): Finish
     setupScript,
     waitFor,
     isMarked: handover === undefined,
+    isHandedOver: handover !== undefined,
     isRunning: guest.status === 'running',
     // The guest may have been used since the first attempt, so it is never removed.
     removeOnFailure: false,

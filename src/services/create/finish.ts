@@ -74,6 +74,8 @@ export interface Finish extends SetupSteps {
   readonly ssh?: NodeShell | undefined
   /** True if the guest is marked as unfinished. The marker is removed after the last step. */
   readonly isMarked?: boolean
+  /** True if the caller says how to continue after a failure. */
+  readonly isHandedOver?: boolean
   /** True if other guests have the same name, so that `--if-not-exists` cannot find this one. */
   readonly sharesName?: boolean
   /** True if the guest is already running, so that it need not be started before the wait. */
@@ -548,11 +550,12 @@ interface BrokenCreation {
   readonly cause: Failure
 }
 
-function nextStep(guest: FreshGuest, {isMarked, sharesName}: Finish, at: FinishStep['step'], cause: Failure): Prose {
+function nextStep(guest: FreshGuest, finish: Finish, at: FinishStep['step'], cause: Failure): Prose {
   if (cause.details?.reason === 'first-boot-failed') return recreateHint(guest)
+  if (finish.isHandedOver === true) return ''
 
   const status = ['cloud-init', 'user-data', 'wait'].includes(at) ? 'running' : 'stopped'
-  if (isMarked === true && sharesName !== true) return finishHint({...guest, status})
+  if (finish.isMarked === true && finish.sharesName !== true) return finishHint({...guest, status})
   return prose`Finish the remaining steps yourself, or remove it: ${removal(guest)}`
 }
 

@@ -104,7 +104,6 @@ export function runSetupScript(
     }
 
     await warnOfMissingProgram(container, script, options)
-    options.onNote?.(scriptLogHint(container))
     return ok()
   })
 }

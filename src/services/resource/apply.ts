@@ -2,7 +2,8 @@ import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import {prefixed, withDetails, type Failure} from '../../domain/failure.js'
-import {resourceTitle, type Desired, type Resource} from '../../domain/resource/resource.js'
+import {resourceTitle, type Change, type Desired, type Resource} from '../../domain/resource/resource.js'
+import {sentences} from '../../domain/text/advice.js'
 import {makePlan, type ApplyOptions, type Plan, type TaskResult} from '../operation/plan.js'
 import {Service} from '../service.js'
 import {afterWriting} from './compare.js'
@@ -109,8 +110,18 @@ export class ApplyService extends Service {
         ...(outdated.length > 0 && {outdated}),
         ...(skipped.length > 0 && {skipped}),
       })
-    }).mapErr((cause) => withDetails(cause, {applied: applied(), planned: context.changes.length}))
+    })
+      .mapErr((cause) => withDetails(cause, {applied: applied(), planned: context.changes.length}))
+      .mapErr((cause) => withRepeatWarning(cause, execution.done, context))
   }
+}
+
+/** A repeat skips only the guests that provably match their files, and none with `--force`. */
+function withRepeatWarning(cause: Failure, done: readonly Change[], {force}: ApplySettings): Failure {
+  const again = done.filter(({action, desired}) => action === 'replace' && (force || desired.userDataCommand))
+  const names = again.map(({desired}) => resourceTitle(desired)).join(', ')
+  const warning = `A repeat replaces ${names} again, unless --replace names only the remaining guests`
+  return again.length === 0 ? cause : {...cause, hint: sentences(cause.hint, warning)}
 }
 
 function needsRestart(resource: Resource | undefined): boolean {

@@ -30,7 +30,7 @@ export async function requireSameCheckout(
   const hint =
     others.length + unreadable.length === 0
       ? `If this is another checkout of its files, add --set ${foreign.set}`
-      : `That set ${more}. Run the command in the folder that has created it, or use the files that describe all its guests`
+      : `That set ${more}. Pass -f the folder that describes all its guests`
   const message = `${resourceTitle(foreign)} was created by another set of files. Without --set, the path names the set`
   return fail('refused', message, {hint})
 }

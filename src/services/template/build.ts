@@ -194,7 +194,7 @@ export class TemplateBuildService extends Service {
         storage,
         serves,
         image,
-        placement,
+        placement: swap ? {...placement, reason: `in place of VM ${swap.old.guest.vmid}`} : placement,
         parameters: {...parameters, ...order.login},
         steps: [...buildSteps(template), ...(swap?.steps ?? []), ...deleted.map((volume) => `delete ${volume}`)],
         ...(warnings.length > 0 && {warnings}),

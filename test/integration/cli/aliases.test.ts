@@ -223,8 +223,10 @@ const MEANT: Readonly<Record<string, string>> = {
   'vm eject db': 'proxmox vm config set NAME ide2=none,media=cdrom',
   'backup verify db': 'autopilot backup test',
   'storage free': 'proxmox storage usage',
-  'firewall enable': 'proxmox firewall options set --enabled',
-  'firewall off': 'proxmox firewall options set --no-enabled',
+  'firewall enable --guest db':
+    'proxmox firewall options set --guest NAME --enabled, or: homelab proxmox firewall options set --enabled',
+  'firewall off':
+    'proxmox firewall options set --guest NAME --no-enabled, or: homelab proxmox firewall options set --no-enabled',
   'firewall add db 22': 'proxmox firewall allow GUEST PORT',
   'node off pve1': 'proxmox node shutdown NODE',
   'user grant anna db': 'proxmox acl add GUEST --user USER@pve --role PVEVMUser --create-user',

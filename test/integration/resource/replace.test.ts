@@ -170,6 +170,16 @@ describe('apply --replace', () => {
     expect(fs.readFileSync(runs, 'utf8')).to.equal('\n')
   })
 
+  it('a failure names the new guests that a repeat would replace again', async () => {
+    describeAs({...VM, count: 2, userDataCommand: ['echo', '#cloud-config']})
+    await apply()
+    const second = `/qemu/${guest('web-2')?.vmid}/status/start`
+    homelab.cluster.intercept = ({path: to}) => (to.endsWith(second) ? GONE : undefined)
+    const {stderr: said} = await folder().apply('--replace', 'web', '--allow-no-backup')
+    expect(said).to.contain('A repeat replaces vm web-1 again, unless')
+    expect(said).not.to.contain('remaining steps')
+  })
+
   it('a new mount point in a map is in backups, unless the file is an export', async () => {
     const mounts = {mp0: {storage: 'local-lvm', size: 1, mp: '/data'}}
     describeAs({...CONTAINER, mounts}, {...CONTAINER, name: 'exported', vmid: 700, mounts, options: {arch: 'amd64'}})

@@ -48,6 +48,7 @@ export function runUserData(guest: Guest, change: Change, context: WriteContext)
     const {request} = yield* prepareRequest(change, passwordOf(change, context), context)
     const finish = {
       start: true,
+      isHandedOver: true,
       isRunning: guest.status === 'running',
       firstBoot: request.firstBoot,
       setupScript: request.setupScript,

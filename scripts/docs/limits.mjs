@@ -37,7 +37,7 @@ const TEXTS = {
   ],
   replacedFileBytes: ['The files outside the mounts of one container that an update saves', 'The update is refused.'],
   checkedBodyBytes: ['The response that an HTTP check searches for `contains` or `json`', 'The check fails.'],
-  registryTags: ['Tags in one image repository', 'The image is not checked for newer tags.'],
+  registryTags: ['Version tags of one image', 'The image is not checked for newer tags.'],
   registryPages: ['Pages of its tag list', 'The same.'],
   registryPageBytes: ['One such page', 'The same.'],
   dashboardRequestBytes: [

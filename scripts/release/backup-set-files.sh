@@ -4,6 +4,7 @@
 mkdir letters empty
 echo 'Dear reader' >letters/first.txt
 echo 'Bonjour' >'letters/café "au lait".txt'
+echo 'Latin-1' >"letters/$(printf 'caf\351.txt')"
 printf '#!/bin/sh\n' >program
 : >no-contents
 truncate --size=1M sparse

@@ -103,6 +103,10 @@ export function testOddNames(lists: 'files' | 'released' | 'restic'): void {
     if (lists === 'files') expect(found.json()[0]).to.include({path, isDeleted: true})
     else expect(found.stderr).to.contain('cannot tell which files were deleted')
 
+    // Results spell the name, also where the list cannot.
+    expect(await json("backup find 'caf\uFFFDxE9.txt'")).to.have.length(1)
+    expect((await json("restore share --path 'caf\uFFFDxE9.txt' --dry-run")).missing).to.include({files: 1})
+
     expect((await json(`restore share --path '${path}'`)).missing).to.include({files: 1})
     expect(fs.existsSync(bytes('share/caf\u00E9.txt'))).to.equal(true)
     await homelab.run('autopilot backup test share')

@@ -67,6 +67,8 @@ describe('apply --replace', () => {
     }
 
     homelab.cluster.intercept = undefined
+    const env = {...folder().runOptions().env, HOMELAB_STATE_DIR: path.join(folder().path, '.elsewhere')}
+    expect((await homelab.run('diff -f cluster', {env, exitCode: 1})).stdout).to.contain('recorded on another machine')
     await apply()
     expect(markOf('web')).not.to.equal(mark)
     expect(await surroundings()).to.equal(before)

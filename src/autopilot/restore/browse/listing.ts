@@ -6,6 +6,7 @@ import {homelab, prose} from '../../../domain/text/advice.js'
 import {shortBackupId} from '../../backup/catalog/selection.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {BackupPart} from '../../core/drivers/restorer.js'
+import {lossyForms} from '../../core/programs/file-names.js'
 import {isWithin} from '../../core/programs/paths.js'
 import {absoluteName} from '../../core/programs/tar.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
@@ -24,7 +25,8 @@ export interface WantedPath {
 export function candidatePaths(service: ServiceSettings, backup: Backup, {isExact, wanted}: WantedPath): string[] {
   const components = (backup.components ?? []).map(({name}) => name)
   const roots = isExact ? ['/'] : [...service.paths, ...components, '/']
-  return [...new Set(roots.map((root) => absoluteName(path.join('/', root, wanted))))]
+  const paths = roots.map((root) => absoluteName(path.join('/', root, wanted)))
+  return [...new Set([...paths, ...paths.flatMap(lossyForms)])]
 }
 
 /** Finds a file or folder in a backup, and lists everything in it except for directories. Fails with `not-found`. */

@@ -44,12 +44,10 @@ export function reviewGuest(comparison: Comparison, context: PlanContext): Resul
       return ok({...reviewed, change: inPlaceOf(change, successorOf)})
     }
 
-    if (isInterrupted) {
-      const file = context.replacements?.of(record.vmid).path
-      return ok({
-        ...reviewed,
-        notes: [...reviewed.notes, `may lack what an unfinished replacement has recorded in ${file}`],
-      })
+    if (isInterrupted || (record === undefined && present.origin?.unfinished && present.origin.replaces)) {
+      const place = record ? `in ${context.replacements?.of(record.vmid).path}` : 'on another machine'
+      const note = `may lack what an unfinished replacement has recorded ${place}`
+      return ok({...reviewed, notes: [...reviewed.notes, note]})
     }
 
     const isSkipped = isNamed && comparison.unfinished === undefined

@@ -19,7 +19,7 @@ import {hasContents, readFiles, type ContainerFile} from './files.js'
 import {readImageFiles, readPackages, type ImageFiles} from './origins.js'
 import {databasesIn, isUndecided, judgeLayer, SETUP_MS, type LayerFacts, type LayerVerdict} from './rule.js'
 
-type LayerRecord = Pick<LayerFacts, 'files' | 'hasOnlyEmptyMounts' | 'setups'> & {readonly isCompared: boolean}
+type LayerRecord = Pick<LayerFacts, 'files' | 'hasOnlyEmptyMounts' | 'setups' | 'used'> & {readonly isCompared: boolean}
 
 const LAYERS = new Records<LayerRecord>('layers', 45 * DAY_MS)
 const IMAGES = new Records<ImageFiles>('images', 60 * DAY_MS)
@@ -47,7 +47,7 @@ export function readLayer(
     const image = IMAGES.load(keyOf(container.image), programs)
     const isReusable = purpose === 'backup' && known?.isCompared === (image !== undefined)
     const reusable = isReusable ? known : {setups: known?.setups ?? []}
-    let facts: LayerFacts = {...(yield* readFacts(container, waived, reusable, daemon)), image}
+    let facts: LayerFacts = {...(yield* readFacts(container, waived, reusable, daemon)), image, used: known?.used}
     let verdict = judgeLayer(facts)
 
     // A container can outlive its image.
@@ -61,7 +61,7 @@ export function readLayer(
       // The remembered files have no digests.
       if (isReusable) facts = yield* readFacts(container, waived, {setups: facts.setups}, daemon)
 
-      facts = {...facts, image: read}
+      facts = {...facts, image: read, used: known?.used}
       verdict = judgeLayer(facts)
     }
 
@@ -120,7 +120,7 @@ function areMountsEmpty({id, mounts}: Container, daemon: Docker): ResultAsync<bo
 }
 
 /** Leaves out the files that the next backup must read again. Only copies keep their digest, which may reveal a password. */
-function recordOf({changes, files, hasOnlyEmptyMounts, image, setups}: LayerFacts, {own}: LayerVerdict): LayerRecord {
+function recordOf({changes, files, hasOnlyEmptyMounts, image, setups}: LayerFacts, {own, used}: LayerVerdict) {
   // Beside empty mounts, one file that a start has created may come to hold all data.
   const watched = new Set([...databasesIn(files, changes), ...(hasOnlyEmptyMounts ? own : [])].map(({path}) => path))
   const digests = new Set<string | undefined>(image?.digests)
@@ -128,5 +128,5 @@ function recordOf({changes, files, hasOnlyEmptyMounts, image, setups}: LayerFact
     .filter(({path}) => changes.get(path) === true && !DATABASE_NAME.test(path))
     .filter(({path}) => ![...ancestorsOf(path), path].some((part) => watched.has(part)))
     .map((file) => (digests.has(file.digest) ? file : {...file, digest: undefined}))
-  return {files: settled, hasOnlyEmptyMounts, setups, isCompared: image !== undefined}
+  return {files: settled, hasOnlyEmptyMounts, setups, used, isCompared: image !== undefined}
 }

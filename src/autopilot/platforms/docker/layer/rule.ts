@@ -30,6 +30,8 @@ export interface LayerFacts {
   readonly createdAt: number
   /** When the container has begun to set itself up: its known starts, and the installations of packages. */
   readonly setups: readonly number[]
+  /** `LayerVerdict.used` of the last reading. A start that writes such a file again does not make it the image's. */
+  readonly used?: readonly string[] | undefined
   readonly mountPoints: readonly string[]
   /** True if the container has mounts for data, and all of them are empty. */
   readonly hasOnlyEmptyMounts: boolean
@@ -38,6 +40,8 @@ export interface LayerFacts {
 export interface LayerVerdict {
   /** The files and links that nothing brings back, and that are worth saving. */
   readonly own: readonly ContainerFile[]
+  /** The paths of those that were written during use. */
+  readonly used: readonly string[]
   /** What needs a mount: databases, stores, personal files, and files that were written during use. */
   readonly data: readonly LayerData[]
   /** If `own` is too large to save, the folder that holds most of it. */
@@ -64,10 +68,16 @@ export function judgeLayer(facts: LayerFacts): LayerVerdict {
   const known = placed([...databases, ...personalData(candidates)], layout)
   const covered = new Set(known.map(({mountPoint}) => mountPoint))
   const others = [...late].filter(({path}) => ![...ancestorsOf(path), path].some((part) => covered.has(part)))
-  const used = groupByFolder(others, layout)
+  const grouped = groupByFolder(others, layout)
     .filter((group) => facts.hasOnlyEmptyMounts || group.files.length >= MANY_FILES)
     .map(({files: [first], mountPoint, path}) => ({path, mountPoint, title: `files such as ${first!.path}`}))
-  return {own, data: placed([...known, ...used], layout), oversized: placed(oversizedData(own, layout), layout)}
+  const used = [...late].map(({path}) => path)
+  return {
+    own,
+    used,
+    data: placed([...known, ...grouped], layout),
+    oversized: placed(oversizedData(own, layout), layout),
+  }
 }
 
 /** True if the image's files may change the outcome. A few copies in the archive of an update are not worth reading them. */
@@ -93,7 +103,9 @@ function isInstalled(file: ContainerFile, {createdAt}: LayerFacts): boolean {
 }
 
 /** Returns the files that were written during use, and not by a start or an installation. */
-function lateFiles(candidates: readonly ContainerFile[], {createdAt, files, setups}: LayerFacts): Set<ContainerFile> {
+function lateFiles(candidates: readonly ContainerFile[], facts: LayerFacts): Set<ContainerFile> {
+  const {createdAt, files, setups} = facts
+  const used = new Set(facts.used)
   const programs = files.filter((file) => SOFTWARE.test(file.path) && isBinary(file))
   const installed = new Map(programs.map(({modifiedAt, path}) => [posix.dirname(path), modifiedAt]))
   const isSetup = (file: ContainerFile): boolean =>
@@ -102,7 +114,7 @@ function lateFiles(candidates: readonly ContainerFile[], {createdAt, files, setu
     ancestorsOf(file.path).some((folder) => Math.abs(file.modifiedAt - (installed.get(folder) ?? 0)) <= SETUP_MS)
 
   const kept = candidates.filter(({bytes, path}) => bytes > 0 && !SESSION.test(path) && !BY_PRODUCT.test(path))
-  return new Set(kept.filter((file) => !isSetup(file)))
+  return new Set(kept.filter((file) => used.has(file.path) || !isSetup(file)))
 }
 
 /** @param late a script among these is the owner's */

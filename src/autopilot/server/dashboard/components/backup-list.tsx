@@ -119,7 +119,7 @@ function Places({isOwn, places}: Pick<Row, 'places'> & {readonly isOwn: boolean}
   })
   const mark = places[0]?.place === undefined ? 'no copy' : 'no other copy'
   return (
-    <div class="quiet" title={compact(places.map(({reason}) => reason)).join('\n')}>
+    <div class="quiet text" title={compact(places.map(({reason}) => reason)).join('\n')}>
       <small>{texts.join(' · ')}</small> {isOwn && places.length === 1 && <span class="badge">{mark}</span>}
     </div>
   )

@@ -38,6 +38,13 @@ const INSTALLED = CREATED + 30 * DAY
 const NEWER = {modifiedAt: INSTALLED - DAY, installedAt: INSTALLED}
 
 describe("the data in a container's own layer", () => {
+  it('a file that was written during use stays data if a start writes it again', () => {
+    const {used} = judge([late('/app/notes/all.json')], {hasOnlyEmptyMounts: true})
+    const restarted = {hasOnlyEmptyMounts: true, setups: [CREATED + DAY]}
+    expect(needed([late('/app/notes/all.json')], restarted)).to.deep.equal([])
+    expect(needed([late('/app/notes/all.json')], {...restarted, used})).to.deep.equal(['/app/notes'])
+  })
+
   const rows: [string, TestFile[], string[], Situation?][] = [
     [
       'a copy of its code with sample photos, as in Nextcloud',

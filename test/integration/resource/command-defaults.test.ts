@@ -70,8 +70,9 @@ describe('the defaults and warnings of commands in resource files', () => {
       mp0: {storage: 'local-lvm', size: 1, mp: '/a'},
       mp1: {storage: 'local-lvm', size: 1, mp: '/b', backup: false},
     }
-    describeAs({...CONTAINER, mounts: 'local-lvm:1,mp=/a'}, {...CONTAINER, name: 'exact', mounts})
-    expect((await warnings())['exact'])
+    const exported = {...CONTAINER, name: 'exact', vmid: 700, mounts, options: {arch: 'amd64'}}
+    describeAs({...CONTAINER, mounts: 'local-lvm:1,mp=/a'}, exported)
+    expect((await warnings())['700'])
       .to.contain('backups will not include mp0')
       .and.not.contain('mp1')
     await apply()

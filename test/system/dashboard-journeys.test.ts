@@ -70,7 +70,8 @@ describe('journeys through the dashboard', () => {
       await expectUsable(page)
 
       expect((await cluster.run(['proxmox', 'lxc', 'reboot', 'dns'])).exitCode).to.equal(0)
-      expect(await act(page, 'Check for updates')).not.to.contain('reboot')
+      // The list of recent runs keeps the update's own warnings.
+      expect(await act(page, 'Check for updates')).not.to.contain('needs a reboot')
     } finally {
       await stopDaemon(server)
       await cluster.stop()

@@ -42,7 +42,7 @@ const ROUTES = [
     route: 'GET /api/v1/services/:name',
     summary: 'Returns one service with its backups, recent runs and health check history.',
     details: [
-      'The response for one service has the fields of the service list, plus `backups`, `runs` and `history`. Each backup is listed once, with its replicas in `places`. A service with a `push` check also has the field `pushUrl`, if the token has the scope `act`.',
+      'The response for one service has the fields of the service list, plus `backups`, `runs` and `history`. Each backup is listed once, with its destinations in `places`. A service with a `push` check also has the field `pushUrl`, if the token has the scope `act`.',
       'The health check history of a service covers 48 hours. Add `?range=90d` to the URL to get 90 days of health check history.',
     ],
   },

@@ -3,7 +3,7 @@ import type {Result} from 'neverthrow'
 import * as z from 'zod/mini'
 import type {AppEnvironment} from '../../config/locations.js'
 import {isAlive, processIdentity} from '../../config/process/identity.js'
-import {readStateFiles, stateFile, stateKey} from '../../config/state/state-file.js'
+import {readStateFiles, jsonStateFile, stateKey} from '../../config/state/state-file.js'
 import type {Failure} from '../../domain/failure.js'
 import {ignoreFailure} from '../../domain/minor-failure.js'
 import type {Claim, Claims} from '../../domain/restore-test/claim.js'
@@ -49,6 +49,6 @@ export class ClaimFiles implements Claims {
   }
 
   private fileOf({run, vmid}: Claim) {
-    return stateFile(this.environment, `${this.folder}/${run}-${vmid}`, savedClaim)
+    return jsonStateFile(this.environment, `${this.folder}/${run}-${vmid}`, savedClaim)
   }
 }

@@ -1,6 +1,6 @@
 import {Result, ResultAsync} from 'neverthrow'
 import {clusterKeyOf} from '../../config/resolve-context.js'
-import {readStateFiles, stateFile, stateKey} from '../../config/state/state-file.js'
+import {readStateFiles, jsonStateFile, stateKey} from '../../config/state/state-file.js'
 import {compact} from '../../domain/compact.js'
 import {defined} from '../../domain/defined.js'
 import {EXIT_CODES, failure, type Failure} from '../../domain/failure.js'
@@ -78,7 +78,7 @@ export abstract class ResourceCommand extends UndoableCommand {
     const folder = `replacements/${stateKey([clusterKeyOf(await this.settings()), set])}`
     return {
       list: () => Result.combine(readStateFiles(environment, folder, replacementRecord)).map(compact),
-      of: (vmid) => stateFile(environment, `${folder}/${vmid}`, replacementRecord),
+      of: (vmid) => jsonStateFile(environment, `${folder}/${vmid}`, replacementRecord),
     }
   }
 

@@ -1,6 +1,6 @@
 import * as z from 'zod/mini'
 import type {AppEnvironment} from '../../config/locations.js'
-import {stateFile, stateKey} from '../../config/state/state-file.js'
+import {jsonStateFile, stateKey} from '../../config/state/state-file.js'
 import {ignoreFailure} from '../../domain/minor-failure.js'
 import type {StagedRecord, StagedRecords} from '../../domain/resource/network/staged-record.js'
 
@@ -16,7 +16,7 @@ const schema = z.object({
  */
 export function stagedRecords(environment: AppEnvironment, endpoints: readonly string[]): StagedRecords {
   const fileOf = (area: string) =>
-    stateFile<StagedRecord>(environment, `staged/${stateKey([endpoints.toSorted().join(), area], 16)}`, schema)
+    jsonStateFile<StagedRecord>(environment, `staged/${stateKey([endpoints.toSorted().join(), area], 16)}`, schema)
   return {
     get: (area) => fileOf(area).read().unwrapOr(undefined),
     set(area, record) {

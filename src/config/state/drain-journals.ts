@@ -6,7 +6,7 @@ import type {DrainJournal} from '../../domain/migration/journal.js'
 import type {StateFile} from '../../domain/state-file.js'
 import type {AppEnvironment} from '../locations.js'
 import {replaceFile} from '../replace-file.js'
-import {readChecked, stateFile, stateKey, writing} from './state-file.js'
+import {readChecked, jsonStateFile, stateKey, writing} from './state-file.js'
 
 const who = {
   vmid: z.int(),
@@ -51,7 +51,7 @@ const plan = z.object({
 export function journalsOf(environment: AppEnvironment, context: string): (node: string) => StateFile<DrainJournal> {
   return (node) => {
     const name = `drains/${node.replace(/[^\w.-]/g, '_')}-${stateKey([context, node])}`
-    return stateFile(environment, name, journal) as StateFile<DrainJournal>
+    return jsonStateFile(environment, name, journal) as StateFile<DrainJournal>
   }
 }
 

@@ -1,8 +1,8 @@
 import {shutdownRecord, type ShutdownRecordFile} from '../../domain/cluster-power/record.js'
 import {fileNameOf, type AppEnvironment} from '../locations.js'
-import {stateFile, stateKey} from './state-file.js'
+import {jsonStateFile, stateKey} from './state-file.js'
 
 /** The record of the last `cluster shutdown` of a context. It exists until a start has undone the shutdown. */
 export function shutdownRecordOf(environment: AppEnvironment, context: string): ShutdownRecordFile {
-  return stateFile(environment, `shutdowns/${fileNameOf(context)}-${stateKey([context])}`, shutdownRecord)
+  return jsonStateFile(environment, `shutdowns/${fileNameOf(context)}-${stateKey([context])}`, shutdownRecord)
 }

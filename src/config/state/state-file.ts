@@ -15,7 +15,7 @@ export function stateKey(names: readonly string[], length = 12): string {
 }
 
 /** A JSON file below the state folder. It fails like `readChecked` and `writing`. */
-export function stateFile<T>(environment: AppEnvironment, name: string, schema: z.ZodMiniType<T>): StateFile<T> {
+export function jsonStateFile<T>(environment: AppEnvironment, name: string, schema: z.ZodMiniType<T>): StateFile<T> {
   const file = path.join(stateFolder(environment), `${name}.json`)
   return {
     path: file,
@@ -29,7 +29,7 @@ export function stateFile<T>(environment: AppEnvironment, name: string, schema: 
   }
 }
 
-/** Reads the files of `stateFile` in one folder. */
+/** Reads the files of `jsonStateFile` in one folder. */
 export function readStateFiles<T>(environment: AppEnvironment, folder: string, schema: z.ZodMiniType<T>) {
   const cwd = path.join(stateFolder(environment), folder)
   return fs.globSync('*.json', {cwd}).map((name) => readChecked(path.join(cwd, name), schema))

@@ -3,7 +3,7 @@ import * as z from 'zod/mini'
 import type {Failure} from '../../domain/failure.js'
 import type {GuestRef} from '../../domain/guest.js'
 import type {AppEnvironment} from '../locations.js'
-import {stateFile, stateKey} from './state-file.js'
+import {jsonStateFile, stateKey} from './state-file.js'
 
 const schema = z.object({name: z.optional(z.string())})
 
@@ -31,6 +31,6 @@ export class StoppedGuestFiles {
   }
 
   private fileOf({vmid}: GuestRef) {
-    return stateFile(this.environment, `storage-drains/${vmid}-${stateKey([this.context, this.storage])}`, schema)
+    return jsonStateFile(this.environment, `storage-drains/${vmid}-${stateKey([this.context, this.storage])}`, schema)
   }
 }

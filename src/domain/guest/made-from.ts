@@ -16,13 +16,13 @@ export interface CurrentSource extends Omit<MadeFrom, 'build'> {
   readonly builds: readonly string[] | undefined
 }
 
-export function digestOf(text: string): string {
+export function shortDigest(text: string): string {
   return createHash('sha256').update(text).digest('hex').slice(0, 16)
 }
 
 /** Identifies a template. A change of its settings keeps the value, and a rebuild under its name or VMID does not. */
 export function buildOf({type, vmid}: Pick<Guest, 'type' | 'vmid'>, config: Readonly<Record<string, unknown>>): string {
-  return digestOf(
+  return shortDigest(
     `${vmid} ${identityOf('qemu', config) || (createdAt(config['description'], vmid) ?? identityOf(type, config))}`,
   )
 }

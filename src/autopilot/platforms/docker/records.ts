@@ -6,7 +6,7 @@ import path from 'node:path'
 import {replaceFile} from '../../../config/replace-file.js'
 import type {Programs} from '../../core/programs/program.js'
 
-export class Records<T> {
+export class DockerRecords<T> {
   /** @param keepMs how long a record lasts without being saved again. Default: forever. */
   constructor(
     private readonly folder: string,

@@ -1,7 +1,7 @@
 import type {Result} from 'neverthrow'
 import type {Failure} from '../../failure.js'
 import {parseUserData, parseUserScript, type UserData} from '../../guest-config/user-data.js'
-import {digestOf, FROM_COMMAND, NO_USER_DATA} from '../../guest/made-from.js'
+import {shortDigest, FROM_COMMAND, NO_USER_DATA} from '../../guest/made-from.js'
 import {withoutLabel} from '../../text/lines.js'
 import type {Desired} from '../resource.js'
 
@@ -19,5 +19,5 @@ export async function parseUserDataOf(
 export function userDataDigest({userData, userDataCommand}: Desired): string {
   if (userDataCommand !== undefined) return FROM_COMMAND
   // Git changes the ends of lines in a checkout on Windows.
-  return userData === undefined ? NO_USER_DATA : digestOf(userData.content.reveal().replaceAll('\r\n', '\n'))
+  return userData === undefined ? NO_USER_DATA : shortDigest(userData.content.reveal().replaceAll('\r\n', '\n'))
 }

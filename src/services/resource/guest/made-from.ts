@@ -1,6 +1,6 @@
 import {ResultAsync} from 'neverthrow'
 import {compact} from '../../../domain/compact.js'
-import {buildOf, compareMadeFrom, digestOf, type Outdated} from '../../../domain/guest/made-from.js'
+import {buildOf, compareMadeFrom, shortDigest, type Outdated} from '../../../domain/guest/made-from.js'
 import type {MadeFrom} from '../../../domain/guest/origin.js'
 import {userDataDigest} from '../../../domain/resource/guest/user-data.js'
 import type {Desired, Resource} from '../../../domain/resource/resource.js'
@@ -23,8 +23,8 @@ export interface Lineage {
 /** The record for a new guest. A clone gets the build of its template when that is chosen. */
 export function madeFrom(source: Source, desired: Desired): MadeFrom {
   const {checksum} = desired.document
-  const build = typeof checksum === 'string' ? digestOf(checksum.replace(/^\w+[:=]/, '').toLowerCase()) : undefined
-  return {source: digestOf(nameOf(source)), userData: userDataDigest(desired), build}
+  const build = typeof checksum === 'string' ? shortDigest(checksum.replace(/^\w+[:=]/, '').toLowerCase()) : undefined
+  return {source: shortDigest(nameOf(source)), userData: userDataDigest(desired), build}
 }
 
 /** Compares what a guest was made from with its file. Undefined if it has no record, or its file names no source. */

@@ -1,10 +1,10 @@
 import * as z from 'zod/mini'
 import type {Programs} from '../../../core/programs/program.js'
 import {addressOf, type RemoteHost} from '../../../core/programs/remote-host.js'
-import {Records} from '../records.js'
+import {DockerRecords} from '../records.js'
 import type {ComposeInvocation, ComposeLocation} from './types.js'
 
-const RECORDS = new Records<unknown>('compose')
+const RECORDS = new DockerRecords<unknown>('compose')
 
 const strings = z.array(z.string())
 const memorySchema = z.object({

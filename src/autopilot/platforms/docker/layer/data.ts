@@ -12,17 +12,17 @@ import {isWithin} from '../../../core/programs/paths.js'
 import {addressOf} from '../../../core/programs/remote-host.js'
 import {inspect, type Docker} from '../backup/definitions.js'
 import {isSystemPath, type Container} from '../compose/types.js'
-import {Records} from '../records.js'
+import {DockerRecords} from '../records.js'
 import {ancestorsOf, isTemporary, mountPointsOf, parseChanges, SOFTWARE} from './changes.js'
 import {isBinary, signatureOf} from './contents.js'
 import {hasContents, readFiles, type ContainerFile} from './files.js'
 import {readImageFiles, readPackages, type ImageFiles} from './origins.js'
-import {databasesIn, isUndecided, judgeLayer, SETUP_MS, type LayerFacts, type LayerVerdict} from './rule.js'
+import {databasesIn, needsImage, judgeLayer, SETUP_MS, type LayerFacts, type LayerVerdict} from './rule.js'
 
 type LayerRecord = Pick<LayerFacts, 'files' | 'hasOnlyEmptyMounts' | 'setups' | 'used'> & {readonly isCompared: boolean}
 
-const LAYERS = new Records<LayerRecord>('layers', 45 * DAY_MS)
-const IMAGES = new Records<ImageFiles>('images', 60 * DAY_MS)
+const LAYERS = new DockerRecords<LayerRecord>('layers', 45 * DAY_MS)
+const IMAGES = new DockerRecords<ImageFiles>('images', 60 * DAY_MS)
 const MAX_SETUPS = 1000
 /** SQLite's log, and the names of databases that may still be empty. */
 const DATABASE_NAME = /(?:\.(?:db|sqlite)3?|-wal)$/
@@ -54,7 +54,7 @@ export function readLayer(
     if (
       image === undefined &&
       container.imageSource !== undefined &&
-      isUndecided(verdict, facts, purpose === 'update')
+      needsImage(verdict, facts, purpose === 'update')
     ) {
       const read = yield* await readImageFiles(container, daemon)
       IMAGES.save(keyOf(container.image), read, programs)

@@ -81,7 +81,7 @@ export function judgeLayer(facts: LayerFacts): LayerVerdict {
 }
 
 /** True if the image's files may change the outcome. A few copies in the archive of an update are not worth reading them. */
-export function isUndecided({data, oversized, own}: LayerVerdict, facts: LayerFacts, isUpdate: boolean): boolean {
+export function needsImage({data, oversized, own}: LayerVerdict, facts: LayerFacts, isUpdate: boolean): boolean {
   if (!isUpdate || data.length > 0) return data.length > 0
   return oversized.length > 0 || own.length >= MANY_FILES || facts.files.some((file) => seemsUntouched(file, facts))
 }

@@ -96,8 +96,6 @@ describe('a backup whose first destination is lost', () => {
         expect(fs.readFileSync(at(`out${from.length}/order.txt`), 'utf8') === ORDER).to.equal(true)
       }
 
-      if (loss === 'removed') await homelab.run('autopilot backup find order shop')
-
       const listed: {id: string; state: string}[] = await json('backup list')
       expect(listed.find(({id}) => id === first)!.state).to.equal(loss === 'removed' ? 'unverified' : 'damaged')
       expect((await homelab.run('autopilot backup verify', {exitCode: 'any'})).exitCode).not.to.equal(0)

@@ -100,7 +100,7 @@ SESSION=$SESSION PLACE=container TMPDIR=${at('tmp')} exec "$@"`,
       it('keeps the output and the exit code in private files, and does not wait for a daemon', async () => {
         const daemon = `(while [ -d ${home} ]; do sleep 0.1; done) &`
         program('setup', `echo "$DEBIAN_FRONTEND"\necho second >/dev/stderr\n${daemon}\ntouch public`)
-        await create(0)
+        expect((await create(0)).stderr).to.contain('-- cat /var/log/homelab-user-data.log')
         expect(read(LOG)).to.equal('noninteractive\nsecond\n')
         expect(read(EXIT_FILE)).to.match(/^0 /)
         const modes = [LOG, EXIT_FILE, 'public'].map((name) => fs.statSync(at(name)).mode & 0o044)

@@ -104,6 +104,7 @@ export function runSetupScript(
     }
 
     await warnOfMissingProgram(container, script, options)
+    options.onNote?.(scriptLogHint(container))
     return ok()
   })
 }

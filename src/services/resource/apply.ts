@@ -119,8 +119,7 @@ export class ApplyService extends Service {
 /** A repeat skips only the guests that provably match their files, and none with `--force`. */
 function withRepeatWarning(cause: Failure, done: readonly Change[], {force}: ApplySettings): Failure {
   const again = done.filter(({action, desired}) => action === 'replace' && (force || desired.userDataCommand))
-  const names = again.map(({desired}) => resourceTitle(desired)).join(', ')
-  const warning = `A repeat replaces ${names} again, unless --replace names only the remaining guests`
+  const warning = `A repeat replaces ${again.map(({desired}) => resourceTitle(desired)).join(', ')} again, unless --replace names only the remaining guests`
   return again.length === 0 ? cause : {...cause, hint: sentences(cause.hint, warning)}
 }
 

@@ -15,7 +15,7 @@ describe('apply --replace', () => {
   const markOf = (name: string) => /created \S+/.exec(String(guest(name)?.config['description']))?.[0]
 
   /** Gives a new VM everything that Proxmox VE deletes with it. Returns a reader of all that. */
-  async function surroundedVm() {
+  async function vmWithAttachments() {
     await api('POST /storage', {storage: 'tank', type: 'zfspool', pool: 'rpool', sparse: 1})
     describeAs({...VM, storage: 'tank'})
     await apply()
@@ -54,8 +54,8 @@ describe('apply --replace', () => {
   }
 
   it('the new guest keeps its place, also if the run dies after the deletion or before the end', async () => {
-    const surroundings = await surroundedVm()
-    const [before, mark] = [await surroundings(), markOf('web')]
+    const attachments = await vmWithAttachments()
+    const [before, mark] = [await attachments(), markOf('web')]
     const plan = (await apply(`--replace web ${FORCE} --dry-run`)).stdout
     expect(plan).to.contain('-/+ vm web').and.contain('will prune the backups').and.contain('keeps its VMID')
 
@@ -71,22 +71,22 @@ describe('apply --replace', () => {
     expect((await homelab.run('diff -f cluster', {env, exitCode: 1})).stdout).to.contain('recorded on another machine')
     await apply()
     expect(markOf('web')).not.to.equal(mark)
-    expect(await surroundings()).to.equal(before)
+    expect(await attachments()).to.equal(before)
     expect((await apply('--replace web')).stdout).to.contain('not replaced, because they match their files: vm web')
   })
 
   it('the old guest gets HA and replication back if it cannot be deleted', async () => {
-    const surroundings = await surroundedVm()
-    const before = await surroundings()
+    const attachments = await vmWithAttachments()
+    const before = await attachments()
     homelab.cluster.intercept = ({method, path: to}) =>
       method === 'DELETE' && /qemu\/\d+$/.test(to) ? GONE : undefined
     expect((await folder().apply('--replace', 'web', ...FORCE.split(' '))).stderr).to.contain('the client is gone')
-    expect(await surroundings()).to.equal(before)
+    expect(await attachments()).to.equal(before)
     expect((await homelab.run('diff -f cluster')).stdout).to.equal('No differences.\n')
   })
 
   it('another guest that takes the VMID meanwhile gets nothing', async () => {
-    await surroundedVm()
+    await vmWithAttachments()
     const {vmid} = guest('web')!
     homelab.cluster.intercept = ({path: to}) => (to.endsWith('/clone') ? GONE : undefined)
     await folder().apply('--replace', 'web', ...FORCE.split(' '))

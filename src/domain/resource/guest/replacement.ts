@@ -50,7 +50,7 @@ export type ReplacementRecord = z.infer<typeof replacementRecord>
 /** What a new guest takes over from the one that it replaces, unless its file says otherwise. */
 type GuestPlace = Pick<ReplacementRecord, 'isRunning' | 'nets' | 'node' | 'pool' | 'replaces' | 'vmid'>
 /** What Proxmox VE keeps about a guest outside its configuration, and deletes with it. */
-export type Surroundings = Pick<ReplacementRecord, 'firewall' | 'grants' | 'ha' | 'replications'>
+export type Attachments = Pick<ReplacementRecord, 'firewall' | 'grants' | 'ha' | 'replications'>
 
 /** True if `--replace NAME` means this guest: by its name, by the name of its group, or by the VMID in its file. */
 export function isNamedBy({document: {count, name, vmid}}: Desired, named: string): boolean {

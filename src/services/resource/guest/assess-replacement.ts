@@ -9,7 +9,7 @@ import {commandTopic, type Guest} from '../../../domain/guest.js'
 import {forbidsReuse} from '../../../domain/guest/vmid.js'
 import {isOn} from '../../../domain/resource/fields.js'
 import {hasSource} from '../../../domain/resource/guest/creation-fields.js'
-import {creationOf, type Surroundings} from '../../../domain/resource/guest/replacement.js'
+import {creationOf, type Attachments} from '../../../domain/resource/guest/replacement.js'
 import type {Change} from '../../../domain/resource/resource.js'
 import {settingsFrom} from '../../../domain/resource/settings.js'
 import {homelab, prose} from '../../../domain/text/advice.js'
@@ -23,9 +23,9 @@ import {StorageServers} from '../../storage/servers.js'
 import type {Assessment, PlanContext} from '../kind.js'
 import {combined} from '../kinds/checks.js'
 import {assessCreation} from './assess-creation.js'
+import {readAttachments} from './attachments.js'
 import {prepareRequest} from './create.js'
 import {assessDeletion} from './delete.js'
-import {readSurroundings} from './surroundings.js'
 
 /** The privileges to create a guest, and to change its mark and its NICs. */
 const FOR_EVERY_GUEST = ['VM.Allocate', 'VM.Audit', 'VM.Config.Options', 'VM.Config.Network']
@@ -41,15 +41,15 @@ export function assessReplacement(
     yield* checkReplaceable(guest, change, context)
     const reuse = yield* checkVmidReusable(guest.vmid, context.reader)
     const deletion = yield* assessDeletion(guest, change, context)
-    const surroundings = yield* readSurroundings(guest, context.reader)
+    const attachments = yield* readAttachments(guest, context.reader)
 
     const created = yield* assessCreation(creation, context)
     // A guest whose template is built first is checked after that build.
     const planned = await prepareRequest(creation, undefined, context).andThen((prepared) => prepared.plan())
-    if (planned.isOk()) yield* checkSuccessor(guest, planned.value.guest, {...change, ...surroundings}, context)
+    if (planned.isOk()) yield* checkSuccessor(guest, planned.value.guest, {...change, ...attachments}, context)
 
     const notes = ['keeps its VMID and MAC addresses, and any pool, firewall, grants, jobs, HA and replication']
-    return ok({...created, ...combined([deletion, {notes, warnings: [...reuse, ...surroundings.warnings]}, created])})
+    return ok({...created, ...combined([deletion, {notes, warnings: [...reuse, ...attachments.warnings]}, created])})
   })
 }
 
@@ -94,7 +94,7 @@ function checkVmidReusable(vmid: number, reader: ClusterReader): ResultAsync<str
 export function checkSuccessor(
   old: Guest,
   successor: NumberedGuest,
-  {desired, present, replications}: Pick<Change, 'desired' | 'present'> & Surroundings,
+  {desired, present, replications}: Pick<Change, 'desired' | 'present'> & Attachments,
   {reader: {pve}}: PlanContext,
 ): ResultAsync<void, Failure> {
   const {creation, source} = successor

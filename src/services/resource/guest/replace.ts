@@ -12,11 +12,11 @@ import {isAgentRestricted} from '../../guest/wait-checks.js'
 import {WaitService} from '../../guest/wait.js'
 import type {WriteContext} from '../kind.js'
 import {checkSuccessor} from './assess-replacement.js'
+import {attach, detach, readAttachments, restoreAccess} from './attachments.js'
 import {CreationPlanner, deleteHolders} from './create.js'
 import {assessDeletion, deleteGuest} from './delete.js'
 import {requireGuest} from './lookup.js'
 import {readState} from './read.js'
-import {attach, detach, readSurroundings, restoreAccess} from './surroundings.js'
 
 /**
  * Deletes a guest, and creates its successor, which stays unfinished. Everything that can fail without the deletion
@@ -61,17 +61,17 @@ function recordOf(guest: Guest, present: Resource, earlier: ReplacementRecord | 
     if (earlier !== undefined && isSuccessor(present.origin, earlier)) return ok(earlier)
 
     const place = placeOf(present)
-    const {warnings: _, ...surroundings} = yield* readSurroundings(guest, reader.fresh())
+    const {warnings: _, ...attachments} = yield* readAttachments(guest, reader.fresh())
     // An interrupted run may already have stopped the guest, and taken it out of HA and replication.
     const before = earlier?.replaces === place.replaces ? earlier : undefined
     return ok({
       kind: present.kind,
       name: guest.name ?? '',
       ...place,
-      ...surroundings,
+      ...attachments,
       isRunning: place.isRunning || before?.isRunning === true,
-      ha: surroundings.ha ?? before?.ha,
-      replications: {...before?.replications, ...surroundings.replications},
+      ha: attachments.ha ?? before?.ha,
+      replications: {...before?.replications, ...attachments.replications},
     })
   })
 }

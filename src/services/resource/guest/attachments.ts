@@ -4,7 +4,7 @@ import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
 import {GUEST_FIREWALL} from '../../../domain/resource/firewall/format.js'
-import type {ReplacementRecord, Surroundings} from '../../../domain/resource/guest/replacement.js'
+import type {ReplacementRecord, Attachments} from '../../../domain/resource/guest/replacement.js'
 import {restoring} from '../../../domain/resource/restore.js'
 import type {Settings} from '../../../domain/resource/settings.js'
 import {pollDelay} from '../../../domain/task/task.js'
@@ -23,10 +23,10 @@ import {REPLICATION_KIND} from '../kinds/jobs.js'
 const goal = (kind: string, id: string, settings?: Settings) => restoring({kind, id, identity: {name: id}}, settings)
 
 /** Fails like `GuestGrants.read`, or if a part cannot be read. The warnings name what the login cannot see. */
-export function readSurroundings(
+export function readAttachments(
   guest: Guest,
   reader: ClusterReader,
-): ResultAsync<Surroundings & {readonly warnings: readonly string[]}, Failure> {
+): ResultAsync<Attachments & {readonly warnings: readonly string[]}, Failure> {
   return safeTry(async function* () {
     const {grants, warnings} = yield* reader.pve.service(GuestGrants).read(guest)
     const firewall = yield* readFirewall(reader, GUEST_FIREWALL.idOf(String(guest.vmid)))
@@ -50,7 +50,7 @@ export function readSurroundings(
  */
 export function detach(
   guest: Guest,
-  {ha, replications}: Surroundings,
+  {ha, replications}: Attachments,
   context: WriteContext,
 ): ResultAsync<void, Failure> {
   const {reader, wait} = context

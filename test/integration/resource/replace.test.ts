@@ -68,7 +68,9 @@ describe('apply --replace', () => {
 
     homelab.cluster.intercept = undefined
     const env = {...folder().runOptions().env, HOMELAB_STATE_DIR: path.join(folder().path, '.elsewhere')}
-    expect((await homelab.run('diff -f cluster', {env, exitCode: 1})).stdout).to.contain('recorded on another machine')
+    const elsewhere = await homelab.run('apply -f cluster --yes', {env, exitCode: 'any'})
+    expect(elsewhere.exitCode).not.to.equal(0)
+    expect(elsewhere.output).to.contain('recorded on another machine')
     await apply()
     expect(markOf('web')).not.to.equal(mark)
     expect(await attachments()).to.equal(before)

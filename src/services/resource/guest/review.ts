@@ -1,5 +1,5 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
-import type {Failure} from '../../../domain/failure.js'
+import {fail, type Failure} from '../../../domain/failure.js'
 import {hasSource} from '../../../domain/resource/guest/creation-fields.js'
 import {
   creationOf,
@@ -44,9 +44,13 @@ export function reviewGuest(comparison: Comparison, context: PlanContext): Resul
       return ok({...reviewed, change: inPlaceOf(change, successorOf)})
     }
 
-    if (isInterrupted || (record === undefined && present.origin?.unfinished && present.origin.replaces)) {
-      const place = record ? `in ${context.replacements?.of(record.vmid).path}` : 'on another machine'
-      const note = `may lack what an unfinished replacement has recorded ${place}`
+    if (record === undefined && present.origin?.unfinished && present.origin.replaces) {
+      const hint = 'Run apply there. To do without its firewall, grants and HA, use --replace with --force'
+      return fail('refused', 'its unfinished replacement is recorded on another machine', {hint})
+    }
+
+    if (isInterrupted) {
+      const note = `may lack what an unfinished replacement has recorded in ${context.replacements?.of(record.vmid).path}`
       return ok({...reviewed, notes: [...reviewed.notes, note]})
     }
 
